@@ -169,11 +169,16 @@ impl Host {
     }
 
     /// Waits for its end.
-    pub async fn wait(mut self) -> HostEnd {
-        let ended = tokio::time::timeout(PATIENCE, self.child.wait()).await;
+    pub async fn wait(self) -> HostEnd {
+        self.wait_at_most(PATIENCE).await
+    }
+
+    /// Like [`Self::wait`], for a job that takes longer than [`PATIENCE`].
+    pub async fn wait_at_most(mut self, patience: Duration) -> HostEnd {
+        let ended = tokio::time::timeout(patience, self.child.wait()).await;
         let log = self.read_log();
         let status = ended
-            .unwrap_or_else(|_| panic!("the host did not end within {PATIENCE:?}:\n{log}"))
+            .unwrap_or_else(|_| panic!("the host did not end within {patience:?}:\n{log}"))
             .unwrap();
         HostEnd {
             code: status.code(),

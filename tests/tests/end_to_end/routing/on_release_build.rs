@@ -14,11 +14,14 @@ use super::{Routed, STOPPED};
 const RECORDS: u32 = 1_000_000;
 const TABLES: u32 = 1_000;
 const KEYS: &str = "route: { field: kind, max_tables: 1000 }, types: { id: long, kind: string }, \
-                    checkpoint: { records: 100000 }, restart: { backoff: 10ms }";
+                    checkpoint: { records: 250000, interval: 10m }, restart: { backoff: 10ms }";
+/// In PostgreSQL, each table connects anew in each epoch, which adds up to minutes.
+const PATIENCE: Duration = Duration::from_mins(20);
 
-/// The records are mixed evenly among the tables that have appeared. The last one appears halfway.
+/// The records are mixed evenly among the tables that have appeared. The last table appears after a
+/// fifth of the records.
 fn table_of(id: u32) -> u32 {
-    id % (1 + id / 500).min(TABLES)
+    id % (1 + id / 200).min(TABLES)
 }
 
 fn send(routed: &Routed) {
@@ -32,16 +35,21 @@ async fn check_through_kills(sink: &str, mut ids: impl FnMut(&str) -> Vec<String
     let routed = Routed::new();
     send(&routed);
     routed.configure(sink, KEYS);
+    let config = routed.0.join("weir.yaml");
     for point in [
-        "ledger.raise-generation.after:4",
+        "ledger.raise-generation.after:3",
+        "ledger.raise-generation.before:3",
         "sink.precommit.after:150",
         "sink.commit.after:500",
-        "ledger.raise-generation.before:3",
-        "ledger.decide.after:2",
+        "ledger.decide.after:1",
     ] {
-        routed.0.crash_at(point).await;
+        let end = Host::start_to_crash(&config, point)
+            .wait_at_most(PATIENCE)
+            .await;
+        assert_eq!(end.code, None, "it did not get to {point}: {}", end.log);
     }
-    routed.0.run(0).await;
+    let end = Host::start(&config, &[]).wait_at_most(PATIENCE).await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
     let mut due = vec![Vec::new(); TABLES as usize];
     (0..RECORDS).for_each(|id| due[table_of(id) as usize].push(id));
     for (number, due) in due.iter().enumerate() {
