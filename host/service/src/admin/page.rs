@@ -146,7 +146,7 @@ impl StatusPage<'_> {
                     (parts.controls)
                     main #content data-live { (parts.content) }
                     footer #footer data-live {
-                        "Version " (env!("CARGO_PKG_VERSION")) ", started " (ago(self.now - self.started)) ". Counts are since that start."
+                        "Version " (env!("CARGO_PKG_VERSION")) ", started " (ago(self.now - self.started)) "."
                     }
                 }
             }
