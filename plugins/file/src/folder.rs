@@ -3,8 +3,6 @@
 //! The plugin uses only [`Folder`], so tests can give it a file system that crashes, loses unsynced
 //! changes or fills up. The shipped implementation is `wasi`.
 
-#[cfg(not(target_family = "wasm"))]
-pub mod native;
 pub(crate) mod steps;
 #[cfg(target_family = "wasm")]
 pub mod wasi;

@@ -8,6 +8,7 @@
 )]
 
 mod memory;
+mod native;
 mod rig;
 
 mod crashes;

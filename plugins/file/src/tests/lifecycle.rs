@@ -4,8 +4,8 @@ use std::fs;
 
 use weir_sdk::{ErrorKind, Verdict};
 
+use super::native::NativeFolder;
 use super::*;
-use crate::folder::native::NativeFolder;
 use crate::transaction::{BUFFER_BYTES, FILES};
 
 fn folder() -> (tempfile::TempDir, NativeFolder) {

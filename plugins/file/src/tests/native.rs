@@ -1,4 +1,4 @@
-//! A folder through `std::fs`, for tests and for measuring the cost of the sandbox.
+//! The sink's file operations through `std::fs`, for tests in a real folder.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, SeekFrom};
@@ -6,11 +6,11 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use super::{Cause, Fault, Folder, OutputFile};
+use crate::folder::{Cause, Fault, Folder, OutputFile};
 
 /// A folder by its path.
 #[derive(Debug, Clone)]
-pub struct NativeFolder(pub PathBuf);
+pub(super) struct NativeFolder(pub(super) PathBuf);
 
 impl Folder for NativeFolder {
     type File = File;
