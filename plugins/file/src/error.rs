@@ -195,6 +195,10 @@ pub enum Error {
 }
 
 impl Error {
+    pub(crate) fn encode(error: impl ToString) -> Self {
+        Self::Encode(error.to_string())
+    }
+
     /// Who must act.
     pub fn kind(&self) -> ErrorKind {
         match self {

@@ -8,7 +8,9 @@ use crate::name::{Extension, Prefix, Published};
 
 /// The formats that this version commits. It writes the first. Versions that wrote the second kept
 /// no [`record`](crate::record) of their commits.
-pub const FORMATS: [&str; 2] = ["file-2", "file-1"];
+pub const FORMATS: [&str; 2] = [WITH_RECORD, WITHOUT_RECORD];
+const WITH_RECORD: &str = "file-2";
+const WITHOUT_RECORD: &str = "file-1";
 
 /// A prepared transaction. Its size does not depend on the number of files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,12 +42,11 @@ struct Raw {
 impl Handle {
     /// The bytes for the host: a JSON object.
     pub fn to_bytes(&self) -> Result<Vec<u8>, Error> {
-        let [with_record, without_record] = FORMATS;
         let raw = Raw {
             format: if self.recorded {
-                with_record
+                WITH_RECORD
             } else {
-                without_record
+                WITHOUT_RECORD
             }
             .to_owned(),
             folder: self.folder.as_str().to_owned(),
@@ -62,17 +63,13 @@ impl Handle {
     pub fn parse(bytes: &[u8]) -> Result<Self, Error> {
         let raw: Raw =
             serde_json::from_slice(bytes).map_err(|error| Error::Handle(error.to_string()))?;
-        let [with_record, without_record] = FORMATS;
-        let recorded = match raw.format.as_str() {
-            format if format == with_record => true,
-            format if format == without_record => false,
-            other => {
-                return Err(Error::Handle(format!(
-                    "its format is {other:?}, and this version supports {}",
-                    FORMATS.join(" and ")
-                )));
-            }
-        };
+        if !FORMATS.contains(&raw.format.as_str()) {
+            return Err(Error::Handle(format!(
+                "its format is {:?}, and this version supports {}",
+                raw.format,
+                FORMATS.join(" and ")
+            )));
+        }
         let bad = |what: &str| Error::Handle(format!("its {what} is invalid"));
         if raw.files == 0 || (raw.files > 1 && !raw.numbered) {
             return Err(bad("number of files"));
@@ -86,7 +83,7 @@ impl Handle {
             },
             files: raw.files,
             bytes: raw.bytes,
-            recorded,
+            recorded: raw.format == WITH_RECORD,
         })
     }
 }

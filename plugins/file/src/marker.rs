@@ -26,7 +26,7 @@ pub struct FolderId(String);
 impl FolderId {
     /// An id from random bytes.
     pub fn new(random: [u8; 16]) -> Self {
-        Self(random.iter().map(|byte| format!("{byte:02x}")).collect())
+        Self(format!("{:032x}", u128::from_be_bytes(random)))
     }
 
     /// Returns none if the text is not a valid id.
@@ -57,13 +57,11 @@ pub fn read(folder: &impl Folder) -> Result<Option<FolderId>, Error> {
     else {
         return Ok(None);
     };
-    let content: Content = serde_json::from_slice(&bytes).map_err(|_| Error::Marker(NAME))?;
-    if content.format != FORMAT {
-        return Err(Error::Marker(NAME));
-    }
-    FolderId::parse(&content.id)
-        .map(Some)
-        .ok_or(Error::Marker(NAME))
+    let id = match serde_json::from_slice(&bytes) {
+        Ok(Content { format, id, .. }) if format == FORMAT => FolderId::parse(&id),
+        _ => None,
+    };
+    id.map(Some).ok_or(Error::Marker(NAME))
 }
 
 /// Returns the folder's id, and creates it from `random` if needed. Two writers that do this at

@@ -9,7 +9,7 @@
 //! once.
 
 use crate::error::{During, Error};
-use crate::folder::{Cause, Folder, OutputFile, if_present, write_all};
+use crate::folder::{Cause, Folder, OutputFile, if_present, steps, write_all};
 use crate::name::Label;
 
 /// The file's name.
@@ -26,11 +26,7 @@ const NO_ENTRY: [u8; ENTRY_BYTES] = [b'-'; ENTRY_BYTES];
 /// Creates the file if it is missing. `begin` calls this, so the sync in `precommit` covers its
 /// name.
 pub fn ensure(folder: &impl Folder) -> Result<(), Error> {
-    if folder
-        .size(NAME)
-        .during(|| format!("read the metadata of {NAME}"))?
-        .is_some()
-    {
+    if steps::size(folder, NAME)?.is_some() {
         return Ok(());
     }
     match folder.create(NAME) {

@@ -10,7 +10,7 @@ use weir_sdk::Verdict;
 
 use crate::config::Directory;
 use crate::error::{During, Error};
-use crate::folder::steps::size;
+use crate::folder::steps::{remove, size};
 use crate::folder::{Folder, if_present};
 use crate::handle::Handle;
 use crate::name::{Label, Prefix};
@@ -201,7 +201,7 @@ pub fn abort(folder: &impl Folder, prefix: Option<&Prefix>, label: &Label) -> Re
         staged::settle::abort(folder, label)?;
     }
     for name in names.iter().filter(|name| !is_staged(name)) {
-        if_present(folder.remove(name)).during(|| format!("remove {name}"))?;
+        remove(folder, name)?;
     }
     // Sync even if nothing was removed. An earlier abort may have crashed before its sync.
     folder.sync().during(|| "sync the folder".to_owned())

@@ -136,6 +136,12 @@ impl<F: Folder> Sink<F> {
 
     /// Fails if the label was committed before, even if readers have taken its files.
     fn check_unused(&mut self, label: &Label) -> Result<(), Error> {
+        let taken = |name: &str| {
+            Err(Error::Taken {
+                label: label.clone(),
+                name: name.to_owned(),
+            })
+        };
         if let Some(published) = self.published() {
             for numbered in [false, true] {
                 let name = Published {
@@ -144,10 +150,7 @@ impl<F: Folder> Sink<F> {
                 }
                 .name(label, 0);
                 if steps::size(&self.folder, &name)?.is_some() {
-                    return Err(Error::Taken {
-                        label: label.clone(),
-                        name,
-                    });
+                    return taken(&name);
                 }
             }
         }
@@ -155,16 +158,10 @@ impl<F: Folder> Sink<F> {
             self.may_have_history = steps::size(&self.folder, history::NAME)?.is_some();
         }
         if self.may_have_history && history::has(&self.folder, label)? {
-            return Err(Error::Taken {
-                label: label.clone(),
-                name: history::EVIDENCE.to_owned(),
-            });
+            return taken(history::EVIDENCE);
         }
         if record::has(&self.folder, label)? {
-            return Err(Error::Taken {
-                label: label.clone(),
-                name: record::EVIDENCE.to_owned(),
-            });
+            return taken(record::EVIDENCE);
         }
         Ok(())
     }
@@ -253,9 +250,7 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
 
     fn precommit(&mut self, transaction: Self::Open) -> Result<Prepared, Error> {
         let (handle, records) = match transaction.0 {
-            Layout::Plain(open) => open
-                .precommit(&self.folder)
-                .and_then(|(handle, records)| Ok((handle.to_bytes()?, records)))?,
+            Layout::Plain(open) => open.precommit(&self.folder)?,
             Layout::Staged(open) => open.precommit(&self.folder)?,
         };
         Ok(Prepared {

@@ -68,7 +68,7 @@ impl<F: Folder> Staged<F> {
             // The roll decides where files begin, and puts the header there.
             header = compression
                 .apply(settings.header_line(input))
-                .map_err(|error| Error::Encode(error.to_string()))?;
+                .map_err(Error::encode)?;
             settings.header = false;
         }
         let writer = Writer::new(&settings, input)?;
@@ -134,10 +134,8 @@ impl<F: Folder> Staged<F> {
             } => (writer.finish(folder)?, Some(interval_ms)),
         };
         steps::sync(folder, steps::ROOT)?;
-        Ok((
-            StagedHandle::new(&self.label, &self.folder_id, bytes, interval_ms).to_bytes()?,
-            self.writer.records(),
-        ))
+        let handle = StagedHandle::encode(&self.label, &self.folder_id, bytes, interval_ms)?;
+        Ok((handle, self.writer.records()))
     }
 
     /// Writes the chunks that are ready.

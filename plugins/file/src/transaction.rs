@@ -4,7 +4,7 @@
 //! transaction is dropped, and its files stay until `abort`.
 
 use crate::error::{During, Error};
-use crate::folder::{Folder, OutputFile, write_all};
+use crate::folder::{Cause, Folder, OutputFile, steps, write_all};
 use crate::handle::Handle;
 use crate::marker::FolderId;
 use crate::name::{Label, Published};
@@ -85,7 +85,7 @@ impl<F: Folder> Transaction<F> {
     }
 
     /// Makes the temporary files durable. Returns the handle and the number of records.
-    pub fn precommit(mut self, folder: &F) -> Result<(Handle, u64), Error> {
+    pub fn precommit(mut self, folder: &F) -> Result<(Vec<u8>, u64), Error> {
         self.complete_file()?;
         folder.sync().during(|| "sync the folder".to_owned())?;
         self.check_names(folder)?;
@@ -98,7 +98,7 @@ impl<F: Folder> Transaction<F> {
             bytes: self.complete.iter().sum(),
             recorded: true,
         };
-        Ok((handle, self.records))
+        Ok((handle.to_bytes()?, self.records))
     }
 
     /// Writes to an open file succeed even after it is deleted. This check notices the deletion
@@ -106,10 +106,7 @@ impl<F: Folder> Transaction<F> {
     fn check_names(&self, folder: &F) -> Result<(), Error> {
         for (number, &written) in (0..).zip(&self.complete) {
             let name = self.label.temporary(number);
-            let found = folder
-                .size(&name)
-                .during(|| format!("read the metadata of {name}"))?;
-            if found != Some(written) {
+            if steps::size(folder, &name)? != Some(written) {
                 return Err(Error::Disturbed { name });
             }
         }
@@ -124,7 +121,7 @@ impl<F: Folder> Transaction<F> {
             .label
             .temporary(number.ok_or(Error::TooManyFiles { limit: FILES })?);
         let file = match folder.create(&name) {
-            Err(fault) if fault.cause == crate::folder::Cause::Exists => {
+            Err(fault) if fault.cause == Cause::Exists => {
                 return Err(Error::Taken {
                     label: self.label.clone(),
                     name,

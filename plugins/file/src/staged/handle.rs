@@ -22,23 +22,20 @@ pub(crate) struct StagedHandle {
 }
 
 impl StagedHandle {
-    pub(super) fn new(
+    pub(super) fn encode(
         label: &Label,
         folder: &FolderId,
         bytes: u64,
         roll_interval_ms: Option<u32>,
-    ) -> Self {
-        Self {
+    ) -> Result<Vec<u8>, Error> {
+        let handle = Self {
             format: FORMAT.to_owned(),
             label: label.to_string(),
             folder: folder.as_str().to_owned(),
             bytes,
             roll_interval_ms,
-        }
-    }
-
-    pub(super) fn to_bytes(&self) -> Result<Vec<u8>, Error> {
-        serde_json::to_vec(self).map_err(|error| Error::Encode(error.to_string()))
+        };
+        serde_json::to_vec(&handle).map_err(Error::encode)
     }
 
     /// Returns none for any other kind of handle.

@@ -68,7 +68,7 @@ impl Manifest {
     }
 
     pub(super) fn write(&self, folder: &impl Folder) -> Result<u64, Error> {
-        let bytes = serde_json::to_vec(self).map_err(|error| Error::Encode(error.to_string()))?;
+        let bytes = serde_json::to_vec(self).map_err(Error::encode)?;
         let step = || format!("write {}", self.path);
         let mut file = folder.create(&self.path).during(step)?;
         write_all(&mut file, &bytes, 0)

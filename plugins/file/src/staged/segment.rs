@@ -35,8 +35,7 @@ impl<F: Folder> Writer<F> {
             path,
             frames: 0,
         };
-        let json =
-            serde_json::to_string(layout).map_err(|error| Error::Encode(error.to_string()))?;
+        let json = serde_json::to_string(layout).map_err(Error::encode)?;
         writer.append(&format!("{FORMAT}{json}"), &layout.header)?;
         Ok(writer)
     }
@@ -102,7 +101,7 @@ impl Reader {
         let layout = reader.frame(folder)?.and_then(|(text, header)| {
             Some(Layout {
                 header: header.to_vec(),
-                ..serde_json::from_slice(text.strip_prefix(FORMAT)?.as_bytes()).ok()?
+                ..serde_json::from_str(text.strip_prefix(FORMAT)?).ok()?
             })
         });
         Ok(layout.map(|layout| (reader, layout)))
