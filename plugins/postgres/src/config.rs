@@ -8,7 +8,7 @@ use weir_sdk::Error;
 use weir_sdk::table::{Mode, Product, Server, SqlKeys, libpq_variables};
 use weir_table::bytes::{Decoder, Spelling};
 use weir_table::zone::TableZone;
-use weir_table::{TableOptions, model};
+use weir_table::{Missing, TableOptions, model};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
@@ -92,6 +92,16 @@ impl Config {
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {
         Decoder::new(self.binary, &self.options.keys)
+    }
+
+    /// Whether rows reach the table through a staging table.
+    pub(crate) fn stages(&self) -> bool {
+        self.sql.mode != Mode::Prepared
+    }
+
+    /// Whether a missing field leaves the stored value.
+    pub(crate) fn keeps_missing(&self) -> bool {
+        self.sql.mode == Mode::Upsert && self.options.keys.missing_fields == Missing::Default
     }
 
     /// The table's full name, quoted for SQL.

@@ -57,8 +57,13 @@ impl Connection {
 
     /// Runs statements in one round trip. Outside a transaction block, they form one transaction.
     pub(crate) fn run(&mut self, sql: &str) -> Result<Reply, Error> {
+        Ok(self.attempt(sql)??)
+    }
+
+    /// Like `run`, but the inner error is the server's. After it, the connection is still usable.
+    pub(crate) fn attempt(&mut self, sql: &str) -> Result<Result<Reply, ServerError>, Error> {
         self.queue_query(sql)?;
-        Ok(self.reply()??)
+        self.reply()
     }
 
     pub(crate) fn queue_query(&mut self, sql: &str) -> Result<(), Error> {
@@ -66,24 +71,20 @@ impl Connection {
     }
 
     pub(crate) fn rows<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
-        let reply = self.run(&format!("select to_json(answer) from ({query}) answer"))?;
-        reply
-            .values
-            .iter()
-            .map(|row| serde_json::from_str(row).map_err(broken))
-            .collect()
+        self.parse_each(&format!("select to_json(answer) from ({query}) answer"))
     }
 
     /// The values of a query with one column. `query` is the text after `select`.
     pub(crate) fn list<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
-        let reply = self.run(&format!(
+        self.parse_each(&format!(
             "select coalesce(to_json(value), 'null') from (select {query}) answer(value)"
-        ))?;
-        reply
-            .values
-            .iter()
-            .map(|value| serde_json::from_str(value).map_err(broken))
-            .collect()
+        ))
+    }
+
+    /// Runs a query whose rows are JSON, and parses them.
+    fn parse_each<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
+        let parse = |row: &String| serde_json::from_str(row).map_err(broken);
+        self.run(query)?.values.iter().map(parse).collect()
     }
 
     pub(crate) fn value<T: DeserializeOwned>(&mut self, expression: &str) -> Result<T, Error> {

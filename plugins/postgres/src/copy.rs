@@ -4,9 +4,9 @@
 use postgres_protocol::message::frontend;
 use weir_sdk::error::{Cause, broken, unavailable};
 use weir_sdk::schema::Schema;
+use weir_sdk::table::Gaps;
 use weir_sdk::table::refused::{ID_COLUMN, RecordIds};
 use weir_sdk::table::search::{Deadline, Refusal, search};
-use weir_sdk::table::{Gaps, Mode};
 use weir_sdk::{Batch, Error, Rejection};
 use weir_table::Converter;
 
@@ -15,7 +15,7 @@ use crate::connection::Connection;
 use crate::defaults::Defaults;
 use crate::error::{DEADLOCK, LOCK_TIMEOUT};
 use crate::rows::CopyText;
-use crate::sql::{name, names};
+use crate::sql::{list, name};
 use crate::table::Table;
 use crate::{labels, stage};
 
@@ -65,25 +65,24 @@ pub(crate) struct Loader {
 
 impl Loader {
     pub(crate) fn new(db: Connection, target: Table, config: &Config, label: &str) -> Self {
-        let (schema, table) = if config.sql.mode == Mode::Prepared {
-            (config.schema(), config.sql.table.clone())
-        } else {
+        let has_ids = config.stages();
+        let (schema, table) = if has_ids {
             ("weir", stage::table(label))
+        } else {
+            (config.schema(), config.sql.table.clone())
         };
         let defaults = Defaults::new(&target, config);
-        let missing = defaults
+        let lists_missing = defaults
             .as_ref()
-            .is_some_and(Defaults::lists_missing_columns)
-            .then(|| stage::MISSING.to_owned());
-        let mark = target
-            .mapping
-            .deletes
-            .is_some()
-            .then(|| stage::MARK.to_owned());
-        let has_ids = config.sql.mode != Mode::Prepared;
-        let id = has_ids.then(|| ID_COLUMN.to_owned());
-        let own = mark.iter().chain(&id).chain(&missing);
-        let columns = names(target.mapping.columns().chain(own));
+            .is_some_and(Defaults::lists_missing_columns);
+        let mark = target.mapping.deletes.is_some().then_some(stage::MARK);
+        let own = [
+            mark,
+            has_ids.then_some(ID_COLUMN),
+            lists_missing.then_some(stage::MISSING),
+        ];
+        let written = target.mapping.columns().map(String::as_str);
+        let columns = list(written.chain(own.into_iter().flatten()), ", ", name);
         let statement = format!(
             "copy {}.{} ({columns}) from stdin",
             name(schema),

@@ -11,7 +11,7 @@ use weir_table::model::{
 
 use crate::config::Config;
 use crate::connection::Connection;
-use crate::sql::{MAX_NAME_BYTES, name, names, text};
+use crate::sql::{MAX_NAME_BYTES, list, name, names, text};
 use crate::table::{self, Kind};
 
 /// The type modifiers of `varchar`, `char` and `numeric` include the four bytes of a value's
@@ -50,13 +50,8 @@ pub(crate) fn read(db: &mut Connection, config: &Config) -> Result<Table, Error>
 }
 
 pub(crate) fn model(columns: &[table::Column]) -> Table {
-    let column = |table::Column {
-                      name,
-                      fill,
-                      not_null,
-                      kind,
-                      ..
-                  }: &table::Column| {
+    let column = |column: &table::Column| {
+        let kind = &column.kind;
         let single = if kind.is_range {
             Scalar::Other
         } else {
@@ -68,9 +63,9 @@ pub(crate) fn model(columns: &[table::Column]) -> Table {
             single.into()
         };
         Column {
-            not_null: *not_null,
-            has_default: *fill != Fill::Null,
-            ..Column::new(name, &kind.declared, domain)
+            not_null: column.not_null,
+            has_default: column.fill != Fill::Null,
+            ..Column::new(&column.name, &kind.declared, domain)
         }
     };
     let mut key: Vec<_> = columns
@@ -221,14 +216,15 @@ impl Target for Statements {
     }
 
     fn create(&self, Table { columns, key, .. }: &Table) -> Result<String, Error> {
-        let lines = columns
-            .iter()
-            .map(declare)
-            .chain((!key.is_empty()).then(|| format!("PRIMARY KEY ({})", names(key))));
+        let key = if key.is_empty() {
+            String::new()
+        } else {
+            format!(",\n  PRIMARY KEY ({})", names(key))
+        };
         Ok(format!(
-            "CREATE TABLE {} (\n  {}\n)",
+            "CREATE TABLE {} (\n  {}{key}\n)",
             self.relation,
-            Vec::from_iter(lines).join(",\n  ")
+            list(columns, ",\n  ", declare)
         ))
     }
 
@@ -236,7 +232,7 @@ impl Target for Statements {
         format!(
             "ALTER TABLE {} ADD COLUMN {}",
             self.relation,
-            Vec::from_iter(columns.iter().map(|change| declare(&change.new))).join(", ADD COLUMN ")
+            list(columns, ", ADD COLUMN ", |change| declare(&change.new))
         )
     }
 
@@ -280,21 +276,14 @@ impl Target for Statements {
     fn keeps_values(&self, change @ Change { old, new, .. }: &Change) -> bool {
         let old = &old.as_ref().unwrap_or(new).domain;
         let is_instant = |scalar| matches!(scalar, Scalar::Time(Clock::Utc, _));
+        let needs_zone = old.contains(&is_instant) != new.domain.contains(&is_instant);
         match (old, &new.domain) {
             (Domain::Single(Scalar::Text(_)), _) => change.is_exact(),
             (_, Domain::Single(Scalar::Json)) => !old.contains(&is_instant),
             (Domain::Single(_), Domain::List(item)) => item.domain.covers(old),
             // The statement for an array has no time zone.
-            (Domain::List(_), _)
-                if old.contains(&is_instant) != new.domain.contains(&is_instant) =>
-            {
-                false
-            }
-            _ if self.zone.is_none()
-                && old.contains(&is_instant) != new.domain.contains(&is_instant) =>
-            {
-                false
-            }
+            (Domain::List(_), _) if needs_zone => false,
+            _ if needs_zone && self.zone.is_none() => false,
             _ => change.is_exact() || is_float_to_decimal(change),
         }
     }

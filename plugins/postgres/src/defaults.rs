@@ -4,12 +4,12 @@
 
 use weir_sdk::Error;
 use weir_sdk::error::broken;
-use weir_sdk::table::Mode;
 use weir_table::Missing;
 
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::rows::{GAP, NULL, REPLACING_GAP, escape};
+use crate::sql::element;
 use crate::table::Table;
 
 pub(crate) struct Defaults {
@@ -26,20 +26,19 @@ pub(crate) struct Defaults {
 impl Defaults {
     /// Returns `None` if no row can have a [`GAP`].
     pub(crate) fn new(table: &Table, config: &Config) -> Option<Self> {
-        let element =
-            |column: &String| format!("\"{}\"", column.replace('\\', "\\\\").replace('"', "\\\""));
         let defaults = table
             .mapping
             .columns()
             .map(|column| table.kinds.get(column)?.default.clone());
         let mark = &table.mapping.deletes;
         let mut expressions: Vec<_> = defaults.chain(mark.iter().map(|_| None)).collect();
-        expressions.extend((config.sql.mode != Mode::Prepared).then_some(None));
+        expressions.extend(config.stages().then_some(None));
         let takes_any_record = config.options.keys.missing_fields == Missing::Default;
         (takes_any_record || expressions.iter().any(Option::is_some)).then(|| Self {
             expressions,
-            elements: (takes_any_record && config.sql.mode == Mode::Upsert)
-                .then(|| table.mapping.columns().map(element).collect()),
+            elements: config
+                .keeps_missing()
+                .then(|| table.mapping.columns().map(|it| element(it)).collect()),
             takes_any_record,
         })
     }

@@ -2,10 +2,7 @@
 //! between the precommit and the commit.
 
 use serde::{Deserialize, Serialize};
-use weir_sdk::Error;
-use weir_sdk::error::broken;
 use weir_sdk::table::Mode;
-use weir_sdk::table::labels::read_handle;
 use weir_table::changes::Deletes;
 
 /// `postgres-2` adds `deletes` and `version`, so an older release must not commit such a handle.
@@ -25,14 +22,4 @@ pub(crate) struct Handle {
     pub(crate) deletes: Option<Deletes>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) version: Option<String>,
-}
-
-impl Handle {
-    pub(crate) fn encode(&self) -> Result<Vec<u8>, Error> {
-        serde_json::to_vec(self).map_err(broken)
-    }
-
-    pub(crate) fn decode(bytes: &[u8], label: &str) -> Result<Self, Error> {
-        read_handle(bytes, label, |handle: &Self| &handle.label)
-    }
 }

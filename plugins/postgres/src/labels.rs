@@ -33,7 +33,7 @@ pub(crate) fn are_beside_a_ledger(db: &mut Connection) -> Result<bool, Error> {
 /// Fails if the role can neither use nor create the table. The error has the SQL that fixes this.
 pub(crate) fn check_rights(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let exists = exists(db)?;
-    let stages = config.sql.mode != Mode::Prepared;
+    let stages = config.stages();
     let allowed = db.value(&format!(
         "coalesce((select has_schema_privilege(oid, 'usage') and (has_schema_privilege(oid, \
          'create') or ({exists} and not {stages}))
@@ -112,15 +112,12 @@ pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result
         return Err(taken(label));
     }
     // The row of a prepared transaction becomes visible only with its commit.
-    let insert = insert(
-        config,
-        label,
-        if config.sql.mode == Mode::Prepared {
-            "committed"
-        } else {
-            "prepared"
-        },
-    );
+    let state = if config.stages() {
+        "prepared"
+    } else {
+        "committed"
+    };
+    let insert = insert(config, label, state);
     // Turn off the warnings of triggers, because the sink would discard them anyway.
     match db.run(&format!(
         "begin; set local application_name = {writer}; set local client_min_messages = error; \

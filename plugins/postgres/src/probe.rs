@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use weir_sdk::error::{refused, unavailable};
-use weir_sdk::table::Mode;
 use weir_sdk::{Error, Role, Setup, schema, warn};
 use weir_table::Converter;
 use weir_table::changes::{Deletes, warn_of_text_mark};
@@ -30,7 +29,7 @@ pub(crate) fn check(
 ) -> Result<(), Error> {
     let slots = db.value::<u32>("current_setting('max_prepared_transactions')::int")?;
     let needed = SLOTS_PER_LANE * setup.lanes;
-    let stages = config.sql.mode != Mode::Prepared;
+    let stages = config.stages();
     let is_probe = setup.role == Role::Probe;
     if !stages && slots < needed {
         return Err(refused(format!(
@@ -87,7 +86,7 @@ pub(crate) fn check(
 
 /// The checks that need no table.
 fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(), Error> {
-    let stages = config.sql.mode != Mode::Prepared;
+    let stages = config.stages();
     let is_probe = setup.role == Role::Probe;
     labels::check_rights(db, config)?;
     config.options.keys.warn_if_unordered(&config.relation());

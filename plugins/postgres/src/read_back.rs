@@ -10,7 +10,7 @@ use weir_sdk::schema::Type;
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::error::ServerError;
-use crate::sql::name;
+use crate::sql::{list, name};
 use crate::{ddl, table};
 
 /// With `row_security` off, a policy that would hide rows is an error.
@@ -28,8 +28,10 @@ pub(crate) fn definition(db: &mut Connection, config: &Config) -> Result<StoredT
     for (stored, table::Column { kind, .. }) in table.columns.iter_mut().zip(&columns) {
         let is_text = kind.first_label.is_some() || matches!(&*kind.base, "citext" | "xml");
         if is_text && !kind.is_range {
-            let list = kind.is_array.then(|| Type::List(Type::String.into()));
-            stored.kind = list.or(Some(Type::String));
+            stored.kind = Some(match kind.is_array {
+                true => Type::List(Type::String.into()),
+                false => Type::String,
+            });
         }
     }
     Ok(table)
@@ -49,7 +51,7 @@ impl Scan {
             Some(Type::List(_)) => format!("to_json({})", name(column)),
             _ => name(column),
         };
-        let values = Vec::from_iter(columns.iter().map(value)).join(", ");
+        let values = list(columns, ", ", value);
         db.run(SETTINGS)?;
         db.queue_query(&format!("select {values} from {}", config.relation()))?;
         Ok(Self(Some(db)))

@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
+use weir_sdk::error::broken;
 use weir_sdk::migration::stored::StoredTable;
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::Mode;
-use weir_sdk::table::labels::Cleaning;
+use weir_sdk::table::labels::{Cleaning, read_handle};
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::table::sessions::Sessions;
 use weir_sdk::{
-    Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
+    Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
 };
 use weir_table::model::Keeper;
 
@@ -32,8 +33,7 @@ const MS_PER_BAD_RECORD: u32 = 2;
 
 pub(crate) struct Sink {
     config: Config,
-    input: Input,
-    lanes: u32,
+    setup: Setup,
     sessions: Sessions<Primary>,
     cleaning: Cleaning,
     keeper: Keeper,
@@ -72,8 +72,7 @@ impl Sink {
         let keeper = ddl::keeper(&config, setup);
         let mut sink = Self {
             config,
-            input: setup.input.clone(),
-            lanes: setup.lanes,
+            setup: setup.clone(),
             sessions,
             keeper,
             scan: None,
@@ -127,7 +126,7 @@ impl Sink {
             db,
             &self.config,
             target,
-            handle.rows * 2 * u64::from(self.lanes),
+            handle.rows * 2 * u64::from(self.setup.lanes),
         )?;
         let closing = stage::closing(target, &handle.label);
         let may_change = locks::is_awaited(db, &self.config)?;
@@ -207,22 +206,19 @@ impl weir_sdk::Sink for Sink {
             .run(config.sql.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, config, label)?;
         locks::hold(&mut db, config, self.sessions.server.patience())?;
-        let target = table::inspect(&mut db, config, &self.input)?;
+        let target = table::inspect(&mut db, config, &self.setup.input)?;
         self.keeper.see(target.model.clone());
-        if config.sql.mode != Mode::Prepared {
+        if config.stages() {
             stage::create(&mut db, config, &target, label)?;
         }
-        let key = target.mapping.key.clone();
-        let deletes = target.mapping.deletes.clone();
-        let version = config.options.keys.version.clone();
         let handle = Handle {
             label: label.clone(),
             began_at,
             rows: 0,
             mode: config.sql.mode,
-            key,
-            deletes,
-            version,
+            key: target.mapping.key.clone(),
+            deletes: target.mapping.deletes.clone(),
+            version: config.options.keys.version.clone(),
         };
         Ok((Loader::new(db, target, config, label), handle))
     }
@@ -253,7 +249,7 @@ impl weir_sdk::Sink for Sink {
         };
         self.sessions.put_back(db);
         Ok(Prepared {
-            handle: handle.encode()?,
+            handle: serde_json::to_vec(&handle).map_err(broken)?,
             records: u32::try_from(handle.rows).ok(),
         })
     }
@@ -263,7 +259,7 @@ impl weir_sdk::Sink for Sink {
         Transaction { label, .. }: &Transaction,
         handle: &[u8],
     ) -> Result<Verdict, Error> {
-        let handle = Handle::decode(handle, label)?;
+        let handle = read_handle(handle, label, |handle: &Handle| &handle.label)?;
         let patience = self.sessions.server.patience();
         self.in_session(|db, config| {
             let verdict = settle::commit(db, config, &handle, patience)?;

@@ -23,7 +23,7 @@ use crate::config::Config;
 use crate::connection::{Connection, Reply};
 use crate::handle::Handle;
 use crate::locks;
-use crate::sql::{hash, name, text};
+use crate::sql::{hash, list, name, text};
 use crate::table::{self, Table};
 use fit::{Fit, Note};
 use rows::Mover;
@@ -79,11 +79,7 @@ pub(crate) fn create(
             .iter()
             .map(|index| format!("create index on {stage} {index}")),
     );
-    for (column, kind) in target
-        .kinds
-        .iter()
-        .filter(|(column, _)| target.mapping.defaulted.contains(column))
-    {
+    for (column, kind) in target.defaulted() {
         match &kind.default {
             Some(_) if kind.default_has_effects => {
                 sql.push(format!("alter table {stage} drop {} cascade", name(column)))
@@ -170,13 +166,7 @@ pub(crate) fn closing(target: &Table, label: &str) -> String {
             name(column)
         )
     };
-    target
-        .mapping
-        .defaulted
-        .iter()
-        .map(drop)
-        .collect::<String>()
-        + "commit"
+    list(&target.mapping.defaulted, "", drop) + "commit"
 }
 
 /// Tries the commit and rolls it back, because a migration that waited for the writer runs between
@@ -238,9 +228,9 @@ pub(crate) fn move_and_commit(
             refused::keep(db, config, handle, &fit)?;
         }
         let reply = db.run(&format!("drop table {stage}; commit"))?;
-        effects
-            .into_iter()
-            .for_each(|effects| effects.report(&target));
+        if let Some(effects) = effects {
+            effects.report(&target);
+        }
         for column in fit.dropped {
             warn!(
                 "column {column:?} of {target} was dropped, so the rows of {} are committed \

@@ -8,12 +8,11 @@ use serde::Deserialize;
 use weir_sdk::error::refused;
 use weir_sdk::table::Mode;
 use weir_sdk::{Error, Format, Input};
-use weir_table::Missing;
 use weir_table::changes::{Deletes, Part};
 
 use crate::config::Config;
 use crate::connection::Connection;
-use crate::sql::{name, name_array, names, text};
+use crate::sql::{self, name, name_array, names, text};
 use crate::value::{NUMBERS, Type};
 
 /// A row of `table/columns.sql`.
@@ -27,6 +26,15 @@ pub(crate) struct Table {
     /// The columns that refuse NULL.
     pub(crate) not_null: Vec<String>,
     pub(crate) model: weir_table::model::Table,
+}
+
+impl Table {
+    /// The columns that the sink leaves to their defaults.
+    pub(crate) fn defaulted(&self) -> impl Iterator<Item = (&String, &Kind)> {
+        self.kinds
+            .iter()
+            .filter(|(column, _)| self.mapping.defaulted.contains(column))
+    }
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -103,9 +111,9 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
         name_array(&mapping.key),
         mapping.deletes == Some(Deletes::Hard),
         name_array(marked.map(|one| &one.column)),
-        config.sql.mode != Mode::Prepared,
+        config.stages(),
         config.sql.trust_triggers,
-        config.sql.mode == Mode::Upsert && config.options.keys.missing_fields == Missing::Default,
+        config.keeps_missing(),
     );
     let mut refuse = |query: &str, why: &str| match db
         .run(&format!("{scope}\n{query} limit 5"))?
@@ -119,7 +127,7 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
         include_str!("table/hazards.sql"),
         "the sink cannot write to",
     )?;
-    if config.sql.mode != Mode::Prepared {
+    if config.stages() {
         refuse(
             include_str!("table/staged_hazards.sql"),
             &staged_hazard(config),
@@ -223,22 +231,18 @@ fn plan_commit(db: &mut Connection, config: &Config, mapping: &Mapping) -> Resul
         "explain insert into {table} ({list}) overriding system value select {list} from {table} \
          where false"
     );
-    let set: Vec<_> = mapping
-        .columns()
-        .filter(|one| !mapping.key.contains(one))
-        .map(|one| format!("{0} = t.{0}", name(one)))
-        .collect();
+    let values = mapping.columns().filter(|one| !mapping.key.contains(one));
+    let set = sql::list(values, ", ", |one| format!("{0} = t.{0}", name(one)));
     if !mapping.key.is_empty() {
         sql += &format!(" on conflict ({}) do nothing", names(&mapping.key));
     }
     if !mapping.key.is_empty() && !set.is_empty() {
-        sql += &format!("; explain update {table} t set {}", set.join(", "));
+        sql += &format!("; explain update {table} t set {set}");
     }
     if mapping.deletes == Some(Deletes::Hard) {
         sql += &format!("; explain delete from {table}");
     }
-    db.queue_query(&sql)?;
-    db.reply()?
+    db.attempt(&sql)?
         .map(drop)
         .map_err(|error| match error.is_about_the_statement() {
             true => refused(format!(

@@ -93,16 +93,10 @@ impl Type {
         config: &Config,
     ) -> Result<Self, Error> {
         let modifier = kind.modifier;
-        let round = config.options.keys.round.contains(name);
-        let takes_changes = config.options.keys.deleted.field().is_some();
-        let shape = |clock| {
-            time::Shape::of(
-                clock,
-                kind.decimals(),
-                round,
-                config.options.keys.spelling(),
-            )
-        };
+        let keys = &config.options.keys;
+        let round = keys.round.contains(name);
+        let takes_changes = keys.deleted.field().is_some();
+        let shape = |clock| time::Shape::of(clock, kind.decimals(), round, keys.spelling());
         let times = |shape| Rule::Time(TimeColumn::new(shape, &config.zone).into());
         let rule = match (kind.scalar(), kind.base.as_str()) {
             (Scalar::Json, _) => Rule::Json,
@@ -156,12 +150,12 @@ impl Type {
             has_null_document: *not_null
                 && matches!(rule, Rule::Json)
                 && !kind.is_array
-                && config.options.keys.takes_null_as_json(),
+                && keys.takes_null_as_json(),
             loss: changes::Loss::of(kind)
-                .filter(|_| !round && config.options.keys.deleted.field() == Some("__deleted")),
-            decimal_mark: config.options.keys.decimal_mark,
+                .filter(|_| !round && keys.deleted.field() == Some("__deleted")),
+            decimal_mark: keys.decimal_mark,
             guard: if is_number {
-                config.options.keys.guard(name, kind.scalar())
+                keys.guard(name, kind.scalar())
             } else {
                 number::Guard::default()
             },

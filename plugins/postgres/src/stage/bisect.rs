@@ -17,7 +17,7 @@ use crate::config::Config;
 use crate::connection::Connection;
 use crate::error::{GENERATED_ALWAYS, NO_SUCH_KEY};
 use crate::handle::Handle;
-use crate::sql::{name, names, text};
+use crate::sql::{list, name, names, text};
 use crate::{labels, table};
 
 /// The most bytes of error messages that one call of `commit` collects.
@@ -94,11 +94,7 @@ fn numbering(stage: &str, handle: &Handle, fit: &Fit) -> String {
     );
     let order = if handle.key.is_empty() { "ctid" } else { ORDER };
     let note = fit.note.as_deref().map_or("null".into(), text);
-    let version: String = handle
-        .version
-        .iter()
-        .map(|column| format!("{}, ", name(column)))
-        .collect();
+    let version = list(&handle.version, "", |column| format!("{}, ", name(column)));
     // In a publication, an update needs a replica identity.
     format!(
         "create table {stage}_copy as
@@ -162,20 +158,17 @@ impl Found {
     }
 
     fn mark(&self, db: &mut Connection, stage: &str) -> Result<(), Error> {
-        self.reasons
-            .chunks(MARKS_PER_STATEMENT)
-            .try_for_each(|some| {
-                let marks: Vec<_> = some
-                    .iter()
-                    .map(|(number, reason)| format!("({number}, {})", text(reason)))
-                    .collect();
-                let marks = format!("(values {}) marks(number, reason)", marks.join(", "));
-                db.run(&format!(
-                    "update {stage} set {REASON} = marks.reason from {marks} where {ORDER} = \
+        for some in self.reasons.chunks(MARKS_PER_STATEMENT) {
+            let marks = list(some, ", ", |(number, reason)| {
+                format!("({number}, {})", text(reason))
+            });
+            let marks = format!("(values {marks}) marks(number, reason)");
+            db.run(&format!(
+                "update {stage} set {REASON} = marks.reason from {marks} where {ORDER} = \
                      marks.number"
-                ))
-                .map(drop)
-            })
+            ))?;
+        }
+        Ok(())
     }
 }
 

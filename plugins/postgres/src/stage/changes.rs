@@ -11,7 +11,7 @@ use crate::config::Config;
 use crate::connection::Connection;
 use crate::handle::Handle;
 use crate::labels::LOCK_CLASS;
-use crate::sql::{name, names, text};
+use crate::sql::{list, name, names, text};
 use crate::table::{self, tombstone};
 
 /// In the statements, `stored` is a row of the target, and `record` one of the staging table.
@@ -43,10 +43,8 @@ impl<'a> Changes<'a> {
         let stage = super::relation(&handle.label);
         let target = config.relation();
         let pair = |column: &String| fit.pairs.iter().find(|pair| pair.from == *column);
-        let (keys, version): (Vec<_>, _) = (
-            handle.key.iter().filter_map(pair).collect(),
-            handle.version.as_ref().and_then(pair),
-        );
+        let keys: Vec<_> = handle.key.iter().filter_map(pair).collect();
+        let version = handle.version.as_ref().and_then(pair);
         let mark = if let Some(Deletes::Soft(column)) = &handle.deletes {
             pair(column)
         } else {
@@ -74,13 +72,10 @@ impl<'a> Changes<'a> {
             };
             zeros = tombstone::zeros(&table::columns(db, config)?, is_given)?;
         }
-        let order = handle
-            .version
-            .iter()
-            .map(|column| format!("{} desc, ", name(column)))
-            .collect::<String>()
-            + ORDER
-            + " desc";
+        let by_version = list(&handle.version, "", |column| {
+            format!("{} desc, ", name(column))
+        });
+        let order = format!("{by_version}{ORDER} desc");
         Ok(Self {
             target,
             key: names(&handle.key),
@@ -159,8 +154,7 @@ impl<'a> Changes<'a> {
             ]);
         }
         // After a migration, a cast may fail. Ignore that here, because the move finds that row.
-        db.queue_query(&format!("savepoint effects; {sql} release effects"))?;
-        match db.reply()? {
+        match db.attempt(&format!("savepoint effects; {sql} release effects"))? {
             Ok(reply) => Ok(Effects::of(reply.values)),
             Err(_) => db.run("rollback to effects").map(|_| Effects::default()),
         }
@@ -168,14 +162,12 @@ impl<'a> Changes<'a> {
 
     /// The `where` of the upsert's `do update`, which keeps a stored row with a newer version.
     pub(super) fn guard(&self) -> String {
-        self.version
-            .map(|pair| {
-                format!(
-                    " where (stored.{0} > excluded.{0}) is not true",
-                    name(&pair.to)
-                )
-            })
-            .unwrap_or_default()
+        list(self.version, "", |pair| {
+            format!(
+                " where (stored.{0} > excluded.{0}) is not true",
+                name(&pair.to)
+            )
+        })
     }
 
     /// With a version, an upsert skips outdated records. This query checks that it skipped no
@@ -219,17 +211,13 @@ impl<'a> Changes<'a> {
         let mark = self.mark.filter(|_| self.has_deletes)?;
         let same = self.same();
         let due = format!("{same} and {}", self.applies());
-        let set: Vec<_> = self
-            .version
-            .iter()
-            .chain([&mark])
-            .map(|pair| format!("{} = {}", name(&pair.to), value(pair)))
-            .collect();
+        let set = list(self.version.into_iter().chain([mark]), ", ", |pair| {
+            format!("{} = {}", name(&pair.to), value(pair))
+        });
         let mut sql = format!(
             "with record as (select * from (select distinct on ({key}) * from {rows} staged order \
              by {key}, {order}) latest where {MARK}),
-                  done as (update {target} stored set {} from record where {due} returning 1)",
-            set.join(", ")
+                  done as (update {target} stored set {set} from record where {due} returning 1)"
         );
         if let Some(version) = self.version {
             let given = self
@@ -260,11 +248,9 @@ impl<'a> Changes<'a> {
     }
 
     fn same(&self) -> String {
-        self.keys
-            .iter()
-            .map(|pair| format!("stored.{} = {}", name(&pair.to), value(pair)))
-            .collect::<Vec<_>>()
-            .join(" and ")
+        list(&self.keys, " and ", |pair| {
+            format!("stored.{} = {}", name(&pair.to), value(pair))
+        })
     }
 
     /// The condition that the record is at least as new as the stored row. A stored NULL is older

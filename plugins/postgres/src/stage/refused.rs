@@ -9,7 +9,7 @@ use super::{MISSING, ORDER, REASON, relation};
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::handle::Handle;
-use crate::sql::{hash, name, text};
+use crate::sql::{hash, list, name, text};
 
 fn table(label: &str) -> String {
     format!("weir.refused_{}", hash(label))
@@ -28,11 +28,9 @@ pub(super) fn keep(
     let kept = table(label);
     let mut rows = format!("from {stage} refused where {REASON} is not null");
     if !handle.key.is_empty() {
-        let same: String = handle
-            .key
-            .iter()
-            .map(|column| format!(" and later.{0} = refused.{0}", name(column)))
-            .collect();
+        let same = list(&handle.key, "", |column| {
+            format!(" and later.{0} = refused.{0}", name(column))
+        });
         let is_full = if fit.lists_missing {
             format!(" and later.{MISSING} = '{{}}'")
         } else {

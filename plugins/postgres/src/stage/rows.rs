@@ -12,7 +12,7 @@ use crate::config::Config;
 use crate::connection::{Connection, Reply};
 use crate::error::NO_SUCH_KEY;
 use crate::handle::Handle;
-use crate::sql::{name, names, text};
+use crate::sql::{list, name, names, text};
 
 /// The outcome of a move. The inner error says why the target refuses one of the rows.
 pub(super) type Moved<T = ()> = Result<Result<T, Error>, Error>;
@@ -102,21 +102,17 @@ impl<'a> Mover<'a> {
         } else {
             self.apply(db, &rows)
         };
-        let is_complete = match is_complete? {
-            Ok(is_complete) => is_complete,
-            Err(refusal) => return Ok(Err(refusal)),
-        };
         let skips = || refused(format!("a trigger or a rule of {} skips rows", self.target));
-        match is_complete {
-            true => Ok(Ok(())),
-            false if self.trusts_triggers => Err(skips()),
-            false => Ok(Err(skips())),
+        match is_complete? {
+            Ok(true) => Ok(Ok(())),
+            Ok(false) if self.trusts_triggers => Err(skips()),
+            Ok(false) => Ok(Err(skips())),
+            Err(refusal) => Ok(Err(refusal)),
         }
     }
 
     fn send(&self, db: &mut Connection, sql: &str) -> Moved<Reply> {
-        db.queue_query(sql)?;
-        match db.reply()? {
+        match db.attempt(sql)? {
             Ok(reply) => Ok(Ok(reply)),
             Err(error)
                 if error.blames_a_staged_row()
@@ -215,13 +211,12 @@ impl<'a> Mover<'a> {
             .iter()
             .partition(|pair| self.handle.key.contains(&pair.from));
         let key = names(&self.handle.key);
-        let conflict = names(keys.iter().map(|pair| &pair.to));
+        let conflict = list(&keys, ", ", |pair| name(&pair.to));
         let records_of = |key: &dyn Fn(&Pair) -> String| {
-            let same: Vec<_> = keys
-                .iter()
-                .map(|pair| format!("record.{} = {}", name(&pair.from), key(pair)))
-                .collect();
-            format!("from {rows} record where {}", same.join(" and "))
+            let same = list(&keys, " and ", |pair| {
+                format!("record.{} = {}", name(&pair.from), key(pair))
+            });
+            format!("from {rows} record where {same}")
         };
         let of_latest = records_of(&|pair| format!("latest.{}", name(&pair.from)));
         let of_excluded =
@@ -237,7 +232,7 @@ impl<'a> Mover<'a> {
             ),
             column => column,
         });
-        let set = others.iter().map(|pair| match name(&pair.to) {
+        let set = list(&others, ", ", |pair| match name(&pair.to) {
             column if partial.contains(&pair.from) => format!(
                 "{column} = case when exists (select {of_excluded} and not {}) then \
                  excluded.{column} else stored.{column} end",
@@ -248,11 +243,7 @@ impl<'a> Mover<'a> {
         let action = if others.is_empty() {
             "nothing".into()
         } else {
-            format!(
-                "update set {}{}",
-                set.collect::<Vec<_>>().join(", "),
-                changes.guard()
-            )
+            format!("update set {set}{}", changes.guard())
         };
         let missing = if fit.lists_missing {
             format!(", {MISSING}")
@@ -266,7 +257,7 @@ impl<'a> Mover<'a> {
              {key}, {order}),
                   moved as ({insert} from latest on conflict ({conflict}) do {action} returning 1)
              select {} or (select count(*) from moved) = (select count(*) from latest)",
-            names(fit.pairs.iter().map(|pair| &pair.from)),
+            list(&fit.pairs, ", ", |pair| name(&pair.from)),
             others.is_empty(),
         )
     }

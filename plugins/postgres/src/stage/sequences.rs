@@ -18,11 +18,7 @@ pub(crate) fn check(
     count: u64,
 ) -> Result<(), Error> {
     let table = config.relation();
-    for (column, kind) in target
-        .kinds
-        .iter()
-        .filter(|(column, _)| target.mapping.defaulted.contains(column))
-    {
+    for (column, kind) in target.defaulted() {
         let most = match kind.base.as_str() {
             "int2" => i16::MAX.into(),
             "int4" => i32::MAX.into(),

@@ -8,7 +8,7 @@ use weir_table::Fill;
 use super::{Column, Kind};
 use crate::config::Config;
 use crate::connection::Connection;
-use crate::sql::{name, name_array, text};
+use crate::sql::{list, name, name_array, text};
 use crate::value::NUMBERS;
 
 const WHY: &str =
@@ -64,19 +64,14 @@ pub(super) fn check(
         text(&config.relation()),
         name_array(zeros.iter().map(|(column, _)| column))
     ))?;
-    let row: Vec<_> = zeros
-        .iter()
-        .map(|(column, zero)| format!("{zero} as {}", name(column)))
-        .collect();
-    let row = format!("(select {}) zeros", row.join(", "));
-    let failed = checks
-        .iter()
-        .map(|(check, holds)| format!("; select {} from {row} where not ({holds})", text(check)));
-    db.queue_query(&format!(
-        "select null, zeros from {row}{}",
-        failed.collect::<String>()
-    ))?;
-    let why = match db.reply()? {
+    let row = list(zeros, ", ", |(column, zero)| {
+        format!("{zero} as {}", name(column))
+    });
+    let row = format!("(select {row}) zeros");
+    let failed = list(checks, "", |(check, holds)| {
+        format!("; select {} from {row} where not ({holds})", text(&check))
+    });
+    let why = match db.attempt(&format!("select null, zeros from {row}{failed}"))? {
         Ok(reply) if reply.values.is_empty() => return Ok(()),
         Ok(reply) => format!(
             "they violate the check constraint {}",

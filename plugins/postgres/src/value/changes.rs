@@ -7,6 +7,7 @@ use weir_table::{Value, bytes};
 use weir_table::Misfit;
 
 use super::Checked;
+use crate::sql::{self, element};
 use crate::table::Kind;
 
 const NO_BITS: &str =
@@ -23,10 +24,11 @@ pub(crate) enum Loss {
 
 impl Loss {
     pub(super) fn of(kind: &Kind) -> Option<Self> {
-        [("name", Self::Name), ("timetz", Self::Offset)]
-            .into_iter()
-            .find(|(base, _)| *base == kind.base)
-            .map(|(_, loss)| loss)
+        match kind.base.as_str() {
+            "name" => Some(Self::Name),
+            "timetz" => Some(Self::Offset),
+            _ => None,
+        }
     }
 
     #[cold]
@@ -78,26 +80,18 @@ impl Object {
 
     pub(super) fn spell(self, written: &str) -> Option<String> {
         let points = |written: &str| Geometry::of(written)?.points();
-        let list = |points: &[[f64; 2]]| {
-            points
-                .iter()
-                .map(|[x, y]| format!("({x:e},{y:e})"))
-                .collect::<Vec<_>>()
-                .join(",")
-        };
+        let list = |points: &[[f64; 2]]| sql::list(points, ",", |[x, y]| format!("({x:e},{y:e})"));
         let pair = |point: &str| Some(format!("({},{})", number(point, "x")?, number(point, "y")?));
         Some(match self {
             Self::Hstore => {
-                let quote =
-                    |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
                 let entry = |(key, value): (&String, &Json)| {
                     Some(format!(
                         "{}=>{}",
-                        quote(key),
+                        element(key),
                         if value.is_null() {
                             "NULL".into()
                         } else {
-                            quote(value.as_str()?)
+                            element(value.as_str()?)
                         }
                     ))
                 };
@@ -138,7 +132,8 @@ impl Object {
                 number(written, "radius")?
             ),
             Self::Box => {
-                points(written).and_then(|ring| Some(list(&[*ring.first()?, *ring.get(2)?])))?
+                let ring = points(written)?;
+                list(&[*ring.first()?, *ring.get(2)?])
             }
             Self::Path => {
                 match member(written, "extensions").and_then(|more| member(more, "closed")) {
@@ -147,8 +142,10 @@ impl Object {
                 }
             }
             // A ring repeats its first point at the end, and a PostgreSQL polygon does not.
-            Self::Polygon => points(written)
-                .and_then(|ring| Some(format!("({})", list(ring.get(..ring.len().max(2) - 1)?))))?,
+            Self::Polygon => {
+                let ring = points(written)?;
+                format!("({})", list(ring.get(..ring.len().max(2) - 1)?))
+            }
         })
     }
 }
