@@ -76,16 +76,10 @@ pub(crate) fn read(db: &mut Session, config: &Config) -> Result<Table, Error> {
 }
 
 pub(crate) fn model(columns: &[catalogue::Column], uniques: &[Unique]) -> Table {
-    let column = |catalogue::Column {
-                      name,
-                      kind,
-                      not_null,
-                      fill,
-                      ..
-                  }: &catalogue::Column| Column {
-        not_null: *not_null,
-        has_default: *fill != Fill::Null,
-        ..Column::new(name, kind.sql(), kind.scalar())
+    let column = |column: &catalogue::Column| Column {
+        not_null: column.not_null,
+        has_default: column.fill != Fill::Null,
+        ..Column::new(&column.name, column.kind.sql(), column.kind.scalar())
     };
     // Without a primary key, the server reports the columns of a unique index as primary.
     let primary: Vec<_> = columns
@@ -151,14 +145,10 @@ impl Kind {
 
     /// The column's type, as a DDL statement declares it.
     pub(crate) fn sql(&self) -> String {
-        match self {
-            Self { base, .. } if base == "json" => base.clone(),
-            Self {
-                full, collation, ..
-            } if collation.is_empty() => full.clone(),
-            Self {
-                full, collation, ..
-            } => format!("{full} COLLATE {collation}"),
+        match self.collation.as_str() {
+            _ if self.base == "json" => self.base.clone(),
+            "" => self.full.clone(),
+            collation => format!("{} COLLATE {collation}", self.full),
         }
     }
 }

@@ -54,10 +54,7 @@ impl Loader {
         let (insert, delete) = match target.layout.as_ref().zip(stage.as_ref()) {
             Some((layout, stage)) => layout.inserts(stage, db.server.is_mariadb()),
             None => (
-                Insert::plain(
-                    &config.relation(),
-                    &target.mapping.columns().cloned().collect::<Vec<_>>(),
-                ),
+                Insert::plain(&config.relation(), target.mapping.columns()),
                 None,
             ),
         };

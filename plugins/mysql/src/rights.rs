@@ -47,42 +47,21 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
     ];
     let target = name(&config.sql.table);
     let own = name(labels::TABLE);
-    let missing = [
-        (
-            "*",
-            if stages {
-                lacks("*", &[writing, staging].concat())
-            } else {
-                Vec::new()
-            },
-        ),
-        (
-            &target,
-            lacks(
-                &target,
-                &[
-                    &writing[..],
-                    &[
-                        ("DELETE", deletes),
-                        ("TRIGGER", stages && !config.sql.trust_triggers),
-                    ],
-                ]
-                .concat(),
-            ),
-        ),
-        (
-            &own,
-            lacks(
-                &own,
-                &["SELECT", "INSERT", "UPDATE", "DELETE"].map(|right| (right, true)),
-            ),
-        ),
+    let of_target = [
+        ("DELETE", deletes),
+        ("TRIGGER", stages && !config.sql.trust_triggers),
     ];
+    let of_labels = ["SELECT", "INSERT", "UPDATE", "DELETE"].map(|right| (right, true));
+    let on_database = if stages {
+        lacks("*", &[writing, staging].concat())
+    } else {
+        Vec::new()
+    };
+    let on_target = lacks(&target, &[&writing[..], &of_target].concat());
+    let on_labels = lacks(&own, &of_labels);
     let mut sql = Vec::new();
     // A GRANT on `weir_labels` fails unless that table exists.
-    let needs_labels = missing
-        .iter()
-        .any(|(table, rights)| *table == own && !rights.is_empty());
+    let needs_labels = !on_labels.is_empty() || target == own && !on_target.is_empty();
     if (needs_labels || !allows(&grants, &own, "CREATE")) && !labels::is_visible(db)? {
         sql.push(format!(
             "USE {}; {};",
@@ -103,11 +82,9 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
             )
         })
     };
-    sql.extend(
-        missing
-            .iter()
-            .filter_map(|(table, rights)| grant(table, rights)),
-    );
+    sql.extend(grant("*", &on_database));
+    sql.extend(grant(&target, &on_target));
+    sql.extend(grant(&own, &on_labels));
     let further = grant(
         "*",
         &lacks(
@@ -119,10 +96,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
         return Ok(further);
     }
     sql.extend(further);
-    let hint = if missing
-        .iter()
-        .any(|(_, rights)| rights.contains(&"TRIGGER"))
-    {
+    let hint = if on_target.contains(&"TRIGGER") {
         HIDDEN_TRIGGERS
     } else {
         ""

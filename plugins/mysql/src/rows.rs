@@ -41,13 +41,10 @@ impl Rows {
         schema: Option<&Schema>,
         max_bytes: usize,
     ) -> Result<Vec<Rejection>, Error> {
-        let (has_order, keeps_all) = table
-            .layout
-            .as_ref()
-            .map_or((false, false), |layout: &Layout| {
-                (layout.has_order(), layout.keeps_all)
-            });
-        let is_guarded = table.layout.iter().any(|layout| layout.guard.is_some());
+        let layout = table.layout.as_ref();
+        let has_order = layout.is_some_and(Layout::has_order);
+        let keeps_all = layout.is_some_and(|layout| layout.keeps_all);
+        let is_guarded = layout.is_some_and(|layout| layout.guard.is_some());
         let ids = is_guarded.then(|| RecordIds::of(batch));
         let has_hard_deletes = table.mapping.deletes == Some(Deletes::Hard);
         let lacks = vec![

@@ -101,60 +101,54 @@ impl Server {
     pub(crate) fn check(&self, config: &Config) -> Result<(), Error> {
         let version = self.get("version");
         let has_log = self.is_on("log_bin");
-        let is_mariadb = self.is_mariadb();
-        let lazy = |setting: &str| {
-            let value = self.get(setting);
-            let why = format!(
-                "the server's {setting} is {value}, so a crash can lose commits; set it to 1, or \
-                 set `trust_durability: true`"
-            );
-            // MariaDB's `innodb_flush_log_at_trx_commit = 3` is at least as durable as 1.
-            (
-                !config.trust_durability
-                    && value != "1"
-                    && (value != "3" || setting == "sync_binlog"),
-                why,
-            )
+        let mut found = Vec::new();
+        let oldest = if self.is_mariadb() {
+            [10, 5, 2]
+        } else {
+            [8, 0, 19]
         };
-        let lazy_data = lazy("innodb_flush_log_at_trx_commit");
-        let lazy_log = lazy("sync_binlog");
-        let faults = [
-            (
-                self.is_before(if is_mariadb { [10, 5, 2] } else { [8, 0, 19] })
-                    || ["TiDB", "Vitess"].iter().any(|name| version.contains(name)),
-                format!(
-                    "the server is {version}; the sink needs MySQL 8.0.19 or later, or MariaDB \
-                     10.5.2 or later"
-                ),
-            ),
-            (
-                self.is_behind_proxy,
+        if self.is_before(oldest) || version.contains("TiDB") || version.contains("Vitess") {
+            found.push(format!(
+                "the server is {version}; the sink needs MySQL 8.0.19 or later, or MariaDB 10.5.2 \
+                 or later"
+            ));
+        }
+        if self.is_behind_proxy {
+            found.push(
                 "the server is a proxy that shares sessions, which breaks locks and KILL; connect \
                  to the primary directly"
                     .into(),
-            ),
-            (
-                self.is_on("wsrep_on"),
+            );
+        }
+        if self.is_on("wsrep_on") {
+            found.push(
                 "the server is a Galera node, whose locks do not apply on the other nodes; use a \
                  server with a single primary"
                     .into(),
-            ),
-            (
-                has_log && self.get("binlog_format") == "STATEMENT",
-                "the server's binlog_format is STATEMENT; set it to ROW".into(),
-            ),
-            self.against_xa()
-                .map(|XaHazard { cause, remedy }| {
-                    (!config.stages(), format!("{cause}; {remedy}{USE_STAGING}"))
-                })
-                .unwrap_or_default(),
-            lazy_data,
-            (has_log && lazy_log.0, lazy_log.1),
-        ];
-        let found: Vec<_> = faults
-            .into_iter()
-            .filter_map(|(is_found, why)| is_found.then_some(why))
-            .collect();
+            );
+        }
+        if has_log && self.get("binlog_format") == "STATEMENT" {
+            found.push("the server's binlog_format is STATEMENT; set it to ROW".into());
+        }
+        if !config.stages()
+            && let Some(XaHazard { cause, remedy }) = self.against_xa()
+        {
+            found.push(format!("{cause}; {remedy}{USE_STAGING}"));
+        }
+        for setting in ["innodb_flush_log_at_trx_commit", "sync_binlog"] {
+            let value = self.get(setting);
+            let is_durable = match setting {
+                "sync_binlog" => value == "1" || !has_log,
+                // MariaDB's `innodb_flush_log_at_trx_commit = 3` is at least as durable as 1.
+                _ => value == "1" || value == "3",
+            };
+            if !is_durable && !config.trust_durability {
+                found.push(format!(
+                    "the server's {setting} is {value}, so a crash can lose commits; set it to 1, \
+                     or set `trust_durability: true`"
+                ));
+            }
+        }
         if found.is_empty() {
             Ok(())
         } else {

@@ -47,7 +47,7 @@ pub(crate) fn commit(
         Ok(verdict)
     })?;
     if let (Some(staged), Verdict::Committed | Verdict::AlreadyCommitted) = (staged, verdict) {
-        stage::report_refused(db, label, staged)?;
+        stage::refused::report(db, label, staged)?;
     }
     Ok(verdict)
 }

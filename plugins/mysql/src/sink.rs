@@ -12,8 +12,8 @@ use weir_sdk::table::labels::{Cleaning, read_handle};
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::table::sessions::Sessions;
 use weir_sdk::{
-    Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction,
-    Verdict, Wishes,
+    Batch, Error, ErrorKind, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict,
+    Wishes,
 };
 use weir_table::model::Keeper;
 
@@ -41,9 +41,7 @@ const MIGRATION: &str = "another session, such as a migration, waits to lock the
 
 pub(crate) struct Sink {
     config: Config,
-    input: Input,
-    lane: u32,
-    lanes: u32,
+    setup: Setup,
     /// The `GRANT` statement that the user lacks to create permanent staging tables, if any.
     missing_grant: Option<String>,
     sessions: Sessions<Primary>,
@@ -72,9 +70,7 @@ impl Sink {
         let keeper = ddl::keeper(&config, sessions.server.is_mariadb, setup);
         let mut sink = Self {
             config,
-            input: setup.input.clone(),
-            lane: setup.lane,
-            lanes: setup.lanes,
+            setup: setup.clone(),
             missing_grant: None,
             sessions,
             keeper,
@@ -89,17 +85,11 @@ impl Sink {
                 sink.config.sql.stage_by_default(setup, &hazard.cause);
             }
             // A running pipeline waits at a read-only server, because a fail-over may be under way.
-            let is_final =
-                |error: &Error| setup.role == Role::Probe && error::is(error, &[READ_ONLY]);
-            let made_final = |error| {
-                if is_final(&error) {
-                    Error {
-                        kind: ErrorKind::Refused,
-                        ..error
-                    }
-                } else {
-                    error
+            let made_final = |mut error: Error| {
+                if setup.role == Role::Probe && error::is(&error, &[READ_ONLY]) {
+                    error.kind = ErrorKind::Refused;
                 }
+                error
             };
             let mut db = sink.sessions.take(&sink.config).map_err(made_final)?;
             sink.missing_grant =
@@ -156,21 +146,15 @@ impl Sink {
             .take()
             .filter(|table| table.definition.text == definition.text && table.offset == db.offset);
         let is_new = known.is_none();
-        let table = known.map_or_else(
-            || {
-                Table::inspect(
-                    db,
-                    config,
-                    &self.input,
-                    definition,
-                    self.missing_grant.as_deref(),
-                )
-                .map(Rc::new)
-            },
-            Ok,
-        )?;
+        let table = match known {
+            Some(table) => table,
+            None => {
+                let grant = self.missing_grant.as_deref();
+                Table::inspect(db, config, &self.setup.input, definition, grant)?.into()
+            }
+        };
         hazards::check_triggers(db, config, &table)?;
-        let stage = stage::begin(db, config, &table, label, self.lane, is_new)?;
+        let stage = stage::begin(db, config, &table, label, self.setup.lane, is_new)?;
         Ok((self.table.insert(table).clone(), stage))
     }
 
@@ -317,7 +301,7 @@ impl weir_sdk::Sink for Sink {
                     layout,
                     &names,
                     &handle.label,
-                    taken * 2 * u64::from(self.lanes),
+                    taken * 2 * u64::from(self.setup.lanes),
                 )?)
             }
             None => prepare_xa(&mut db, &self.config, &table, &handle.label)?,

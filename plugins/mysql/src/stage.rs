@@ -110,7 +110,9 @@ pub(crate) fn begin(
         }
         .take(db, is_first)?,
         false => {
-            create(db, config, target, layout, &Names::of(label)).map(|()| Names::of(label))?
+            let names = Names::of(label);
+            create(db, config, target, layout, &names)?;
+            names
         }
     };
     if is_first {
@@ -192,11 +194,9 @@ fn name_checks(
         else {
             continue;
         };
-        let copy = format!("'{copy}'");
-        let own = format!("'{own}'");
-        rejections
-            .iter_mut()
-            .for_each(|rejection| rejection.reason = rejection.reason.replace(&copy, &own));
+        for Rejection { reason, .. } in &mut *rejections {
+            *reason = reason.replace(&format!("'{copy}'"), &format!("'{own}'"));
+        }
     }
     Ok(())
 }
@@ -282,18 +282,6 @@ pub(crate) fn commit(
     db.run("commit")?;
     effects.report(&config.relation());
     Ok(true)
-}
-
-/// Reports the rows that the target has rejected in the commit of a label.
-pub(crate) fn report_refused(
-    db: &mut Connection,
-    label: &str,
-    staged: &Staged,
-) -> Result<(), Error> {
-    match &staged.layout.guard {
-        Some(guard) => refused::report(db, guard, label),
-        None => Ok(()),
-    }
 }
 
 fn is_whole(

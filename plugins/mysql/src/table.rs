@@ -44,16 +44,14 @@ impl Table {
     ) -> Result<Self, Error> {
         let table = &config.sql.table;
         let columns = catalogue::columns(db, table, &definition)?;
-        let copy = columns
-            .iter()
-            .map(|column| Column {
-                name: column.name.clone(),
-                kind: column.kind.clone(),
-                ..*column
-            })
-            .collect();
         let type_of = |column: &Column| Type::of(column, config, db);
-        let mut mapping = Mapping::new(copy, type_of, &config.options, &config.relation(), input)?;
+        let mut mapping = Mapping::new(
+            columns.clone(),
+            type_of,
+            &config.options,
+            &config.relation(),
+            input,
+        )?;
         for (place, written) in mapping.written.iter_mut().enumerate() {
             written.kind.assign(place, written.part);
         }

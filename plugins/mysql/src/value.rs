@@ -97,6 +97,7 @@ impl Type {
             kind,
             ..
         } = column;
+        let keys = &config.options.keys;
         let no_null = match () {
             () if *fill == Fill::Sequence => Some(
                 "NULL would become a new AUTO_INCREMENT value; to let the server number all rows, \
@@ -115,7 +116,7 @@ impl Type {
             () => None,
         };
         let rule = Rule::of(column, config, db)?;
-        if config.options.keys.version.as_ref() == Some(&column.name)
+        if keys.version.as_ref() == Some(&column.name)
             && !matches!(rule, Rule::Number { .. } | Rule::Time(..))
         {
             return Err(refused(format!(
@@ -124,8 +125,7 @@ impl Type {
                 kind.full
             )));
         }
-        let has_null_document =
-            *not_null && kind.base == "json" && config.options.keys.takes_null_as_json();
+        let has_null_document = *not_null && kind.base == "json" && keys.takes_null_as_json();
         let has_encoded_bits = matches!(
             rule,
             Rule::Number {
@@ -142,8 +142,8 @@ impl Type {
             no_null,
             no_default,
             fill: *fill,
-            decimal_mark: config.options.keys.decimal_mark,
-            guard: config.options.keys.guard(&column.name, kind.scalar()),
+            decimal_mark: keys.decimal_mark,
+            guard: keys.guard(&column.name, kind.scalar()),
         })
     }
 

@@ -72,7 +72,7 @@ pub(crate) struct Insert {
 }
 
 impl Insert {
-    pub(crate) fn plain(table: &str, columns: &[String]) -> Self {
+    pub(crate) fn plain<'a>(table: &str, columns: impl IntoIterator<Item = &'a String>) -> Self {
         Self {
             head: format!(";insert into {table} ({}) values ", names(columns)),
             tail: String::new(),
@@ -378,9 +378,7 @@ impl Layout {
                     is_unchanged()
                 );
             }
-            match list(is_stale.iter().cloned().chain(lacks), " or ", |reason| {
-                reason
-            }) {
+            match Vec::from_iter(is_stale.iter().cloned().chain(lacks)).join(" or ") {
                 stays if stays.is_empty() => format!("{old} = {new}"),
                 stays => format!("{old} = if({stays}, {old}, {new})"),
             }

@@ -5,8 +5,8 @@ use weir_sdk::Error;
 use weir_sdk::table::labels::hash;
 use weir_sdk::table::refused::{self, ID_COLUMN, MAX_REPORTED};
 
-use super::Names;
 use super::layout::{Guard, ID_TYPE, Layout, MISSING, ORDER, REASON, REASON_TYPE};
+use super::{Names, Staged};
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::error::NO_PRIVILEGE;
@@ -86,7 +86,10 @@ pub(super) fn keep(
 
 /// Reports the rejected rows of a committed transaction, if any are left, and deletes them once the
 /// host has their dead letters.
-pub(super) fn report(db: &mut Connection, guard: &Guard, label: &str) -> Result<(), Error> {
+pub(crate) fn report(db: &mut Connection, label: &str, staged: &Staged) -> Result<(), Error> {
+    let Some(guard) = &staged.layout.guard else {
+        return Ok(());
+    };
     let table = &guard.refused;
     let own = format!("{table} where weir_label = {}", text(label));
     if !catalogue::exists(db, table)? || !db.exists(&own)? {

@@ -12,7 +12,7 @@ use crate::config::Config;
 use crate::connection::Connection;
 use crate::ddl;
 use crate::session::Session;
-use crate::sql::{name, text};
+use crate::sql::{name, names, text};
 
 const MAX_NAMED: usize = 5;
 
@@ -51,11 +51,9 @@ pub(super) fn constraints(
                  true`)"
             )
         }));
-        found.extend(if mapping.key.is_empty() {
-            Vec::new()
-        } else {
-            of_children(db, config, table)?
-        });
+        if !mapping.key.is_empty() {
+            found.extend(of_children(db, config, table)?);
+        }
     }
     found.truncate(MAX_NAMED);
     Ok(found)
@@ -182,7 +180,7 @@ pub(crate) fn of_key(key: &[String], uniques: &[Unique]) -> Option<String> {
         format!(
             "it has no plain unique index on exactly the columns of `key` (add one with ALTER \
              TABLE and ADD UNIQUE ({}))",
-            Vec::from_iter(key.iter().map(|column| name(column))).join(", ")
+            names(key)
         )
     })
 }
@@ -223,7 +221,7 @@ fn mixture(config: &Config, table: &Table, expression: &str) -> Option<&'static 
     let changed = parts.iter().filter(|part| **part != Part::Key).count();
     let keeps_values = config.keeps_missing()
         || (matches!(table.mapping.deletes, Some(Deletes::Soft(_)))
-            && parts.iter().any(is_set_by_delete));
+            && (parts.contains(&Part::Version) || parts.contains(&Part::Mark)));
     if !parts.is_empty()
         && table
             .mapping
@@ -236,10 +234,6 @@ fn mixture(config: &Config, table: &Table, expression: &str) -> Option<&'static 
         (keeps_values && changed > 1 && parts.contains(&Part::Value))
             .then_some("new and stored values are combined")
     }
-}
-
-fn is_set_by_delete(part: &Part) -> bool {
-    matches!(part, Part::Version | Part::Mark)
 }
 
 /// The columns that an expression reads, also through generated columns. One backward pass is
