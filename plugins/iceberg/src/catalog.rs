@@ -104,7 +104,7 @@ impl Catalog {
     /// The whole answer, or `None` if the table is missing.
     pub(crate) fn load(&mut self, link: &Link<impl Platform>) -> Result<Option<Vec<u8>>, Error> {
         for query in ["", "?snapshots=refs"] {
-            let url = format!("{}/{}{query}", self.tables(link)?, encode(&self.name));
+            let url = self.table_url(link)? + query;
             match self.ask(link, "load", &url, None) {
                 Ok(answer) if answer.is_cut => {}
                 Err(error) if error.code == "404" => return Ok(None),
@@ -125,7 +125,7 @@ impl Catalog {
         requirements: Value,
         updates: Value,
     ) -> Result<bool, Error> {
-        let url = format!("{}/{}", self.tables(link)?, encode(&self.name));
+        let url = self.table_url(link)?;
         let body = json!({ "identifier": { "namespace": self.namespace, "name": self.name }, "requirements": requirements, "updates": updates });
         // A commit to another branch passes the requirements, but takes the sequence number and the
         // ids of rows.
@@ -151,40 +151,28 @@ impl Catalog {
     ) -> Result<bool, Error> {
         let namespaces = self.namespaces(link)?;
         let tables = self.tables(link)?;
-        let exists = |error: Error| {
-            if error.code == "409" {
-                Ok(false)
-            } else {
-                Err(error)
-            }
+        let is_new = |answer: Result<Answer, Error>| match answer {
+            Err(error) if error.code == "409" => Ok(false),
+            answer => answer.map(|_| true),
         };
         match self.ask(link, "create", &tables, Some(table)) {
             Err(error) if error.code == "404" => {}
-            answer => return answer.map_or_else(exists, |_| Ok(true)),
+            answer => return is_new(answer),
         }
         for depth in 1..=self.namespace.len() {
             let body = json!({ "namespace": self.namespace.get(..depth), "properties": {} });
-            self.ask(link, "create the namespace of", &namespaces, Some(&body))
-                .map_or_else(exists, |_| Ok(true))?;
+            is_new(self.ask(link, "create the namespace of", &namespaces, Some(&body)))?;
         }
-        self.ask(link, "create", &tables, Some(table))
-            .map_or_else(exists, |_| Ok(true))
+        is_new(self.ask(link, "create", &tables, Some(table)))
     }
 
-    /// The URL at which the REST specification has the table's requests signed.
-    pub(crate) fn sign_url(&mut self, link: &Link<impl Platform>) -> Result<String, Error> {
-        Ok(format!(
-            "{}/{}/sign",
-            self.tables(link)?,
-            encode(&self.name)
-        ))
+    pub(crate) fn table_url(&mut self, link: &Link<impl Platform>) -> Result<String, Error> {
+        Ok(format!("{}/{}", self.tables(link)?, encode(&self.name)))
     }
 
     fn tables(&mut self, link: &Link<impl Platform>) -> Result<String, Error> {
-        let (namespaces, levels): (_, Vec<_>) = (
-            self.namespaces(link)?,
-            self.namespace.iter().map(|name| encode(name)).collect(),
-        );
+        let namespaces = self.namespaces(link)?;
+        let levels = Vec::from_iter(self.namespace.iter().map(|name| encode(name)));
         Ok(format!(
             "{namespaces}/{}/tables",
             levels.join(self.setting("namespace-separator").unwrap_or("%1F"))

@@ -9,6 +9,7 @@ use weir_s3::{Credentials, Encryption};
 use weir_s3_link::Limits;
 use weir_sdk::config::Duration;
 use weir_sdk::error::refused;
+use weir_sdk::files::table::Field;
 use weir_sdk::files::{Keys, Settings};
 use weir_sdk::formats::names::Matcher;
 use weir_sdk::schema::{self, Column, Schema};
@@ -312,8 +313,8 @@ impl Config {
         }
     }
 
-    /// The same types under the names of their columns.
-    pub(crate) fn by_columns(&self, table: &Table, types: &Schema) -> Schema {
+    /// The table's fields, for records of these types. Types are matched with columns by name.
+    pub(crate) fn fields_of(&self, table: &Table, types: &Schema) -> Result<Vec<Field>, Error> {
         let columns: Vec<_> = crate::model::fields(&table.schema)
             .filter_map(|field| field["name"].as_str())
             .collect();
@@ -327,12 +328,8 @@ impl Config {
                 ..field.clone()
             })
         };
-        types
-            .columns()
-            .iter()
-            .zip(places)
-            .filter_map(rename)
-            .collect()
+        let renamed = types.columns().iter().zip(places).filter_map(rename);
+        crate::schema::fields(&table.schema, &renamed.collect())
     }
 
     fn renamed(&self, table: &Table) -> BTreeMap<String, String> {

@@ -1,9 +1,9 @@
 //! The catalog and the store together. Loading the table also renews the store's keys.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde_json::Value;
-use weir_s3::{Call, Transport as _};
+use weir_s3::{Bytes, Call, Transport as _};
 use weir_s3_link::{Link, Platform, Requests};
 use weir_sdk::error::{broken, unavailable};
 use weir_sdk::{Error, ErrorKind};
@@ -61,7 +61,7 @@ impl<P: Platform> Lake<P> {
             general
                 .chain(loaded.storage_credentials.into_iter().flatten())
                 .collect(),
-            self.wall_ms(),
+            self.link.wall_ms(),
         );
         // Signatures cost a request each, so the sink asks for them only if it gets no keys.
         if self.catalog.session.delegation == Some(Delegation::Keys) && !self.store.has_access() {
@@ -142,7 +142,7 @@ impl<P: Platform> Lake<P> {
                 .collect::<Result<Vec<_>, Error>>()?;
             lake.send(first, calls)
         };
-        if self.store.is_due(self.wall_ms()) {
+        if self.store.is_due(self.link.wall_ms()) {
             // If that fails, the old keys may still serve.
             drop(self.load(&[]));
         }
@@ -216,11 +216,10 @@ impl<P: Platform> Lake<P> {
         Ok(self.one(location, Call::get)?.map(|object| object.body))
     }
 
-    pub(crate) fn wall_ms(&self) -> i64 {
-        self.link
-            .now()
-            .duration_since(UNIX_EPOCH)
-            .map_or(0, |since| since.as_millis() as i64)
+    pub(crate) fn put(&mut self, location: &str, file: Vec<u8>) -> Result<(), Error> {
+        let file = Bytes::from(file);
+        self.one(location, |key| Call::put(key, file.clone()))
+            .map(drop)
     }
 
     pub(crate) fn random(&self) -> Result<u64, Error> {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weir_s3::{Bytes, Call};
+use weir_s3::Call;
 use weir_s3_link::Platform;
 use weir_sdk::error::broken;
 use weir_sdk::{Error, warn};
@@ -198,7 +198,6 @@ fn store(lake: &mut Lake<impl Platform>, table: &Table, entries: Entries) -> Res
     // No label has a dot.
     let location = manifest::location(table, &format!("merged.{}", lake.link.platform.random()?));
     let (file, listed) = entries.finish(table, location, &[]).map_err(broken)?;
-    let file = Bytes::from(file);
-    lake.one(&listed.path, |key| Call::put(key, file.clone()))?;
+    lake.put(&listed.path, file)?;
     Ok(listed)
 }

@@ -46,12 +46,7 @@ pub(crate) fn fields(schema: &Value, types: &Schema) -> Result<Vec<Field>, Error
             ))),
         }
     };
-    schema["fields"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(column)
-        .collect()
+    crate::model::fields(schema).map(column).collect()
 }
 
 fn member(json: &Value, given: Option<&Type>) -> Option<Field> {

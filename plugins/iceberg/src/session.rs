@@ -43,7 +43,7 @@ pub(crate) enum Delegation {
 }
 
 impl Session {
-    pub(crate) fn new(login: Login, headers: BTreeMap<String, String>) -> Result<Self, Error> {
+    pub(crate) fn new(mut login: Login, headers: BTreeMap<String, String>) -> Result<Self, Error> {
         let headers: BTreeMap<_, _> = headers
             .into_iter()
             .map(|(name, value)| (name.to_lowercase(), value.trim().to_owned()))
@@ -59,16 +59,13 @@ impl Session {
                 "`login` sets the header `Authorization`; remove one of them",
             ));
         }
-        let login = match login {
-            Login::Client {
-                client,
-                is_at_catalog: true,
-            } => Login::Client {
-                client: client.with_headers(&headers).into(),
-                is_at_catalog: true,
-            },
-            other => other,
-        };
+        if let Login::Client {
+            client,
+            is_at_catalog: true,
+        } = &mut login
+        {
+            client.set_headers(&headers);
+        }
         Ok(Self {
             login,
             has_logged_in: false,

@@ -131,7 +131,8 @@ impl Signer {
             let url = self.named_url(catalog);
             return ask(catalog, &url);
         }
-        let url = catalog.sign_url(link)?;
+        // The REST specification has the table's requests signed at this URL.
+        let url = catalog.table_url(link)? + "/sign";
         ask(catalog, &url).or_else(|error| {
             // A catalog without this route may respond with any error, and without a JSON body.
             let url = self.named_url(catalog);

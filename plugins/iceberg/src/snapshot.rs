@@ -2,7 +2,6 @@
 //! at most one wins.
 
 use serde_json::json;
-use weir_s3::{Bytes, Call};
 use weir_s3_link::Platform;
 use weir_sdk::error::refused;
 use weir_sdk::{Error, Transaction};
@@ -77,12 +76,11 @@ pub(crate) fn append(
         table.metadata_folder,
         uuid(&id.to_string())
     );
-    let file = Bytes::from(list.file);
-    lake.one(&location, |key| Call::put(key, file.clone()))?;
+    lake.put(&location, list.file)?;
     warnings::of_size(lake, table, list.manifests);
 
     let mut snapshot = json!({
-        "snapshot-id": id, "parent-snapshot-id": parent, "sequence-number": sequence, "timestamp-ms": lake.wall_ms().max(table.updated_ms),
+        "snapshot-id": id, "parent-snapshot-id": parent, "sequence-number": sequence, "timestamp-ms": lake.link.wall_ms().max(table.updated_ms),
         "manifest-list": location, "summary": summary(table, endings), "schema-id": table.schema_id,
         "first-row-id": list.row_ids.and(Some(table.next_row_id)), "added-rows": list.row_ids,
     });
@@ -139,7 +137,9 @@ fn unreadable(table: &Table, problem: Problem) -> Error {
 }
 
 fn summary(table: &Table, endings: &[Ending<'_>]) -> Properties {
-    let mut summary = vec![("operation".to_owned(), "append".to_owned())];
+    let mut summary = Properties::new();
+    let mut set = |key: &str, value: String| summary.insert(key.into(), value.into());
+    set("operation", "append".into());
     if !endings.is_empty() {
         let (labels, outcomes): (Vec<_>, Vec<_>) = endings
             .iter()
@@ -150,10 +150,8 @@ fn summary(table: &Table, endings: &[Ending<'_>]) -> Properties {
                 )
             })
             .unzip();
-        summary.extend([
-            ("weir.label".into(), labels.join(",")),
-            ("weir.outcome".into(), outcomes.join(",")),
-        ]);
+        set("weir.label", labels.join(","));
+        set("weir.outcome", outcomes.join(","));
     }
     let sum = |count: fn(&Handle) -> u64| {
         endings
@@ -175,12 +173,12 @@ fn summary(table: &Table, endings: &[Ending<'_>]) -> Properties {
         .zip(added)
         .zip(table.head.as_ref().map_or([Some(0); 6], |head| head.totals))
     {
-        summary.extend((added > 0).then(|| (format!("added-{name}"), added.to_string())));
-        summary
-            .extend(before.map(|before| (format!("total-{name}"), (before + added).to_string())));
+        if added > 0 {
+            set(&format!("added-{name}"), added.to_string());
+        }
+        if let Some(before) = before {
+            set(&format!("total-{name}"), (before + added).to_string());
+        }
     }
     summary
-        .into_iter()
-        .map(|(key, value)| (key, value.into()))
-        .collect()
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use weir_s3::{Bytes, Call};
+use weir_s3::Call;
 use weir_s3_link::{Files, Platform};
 use weir_sdk::error::{Cause, broken, conflict, refused, unavailable};
 use weir_sdk::files::Writer;
@@ -20,7 +20,7 @@ use crate::marks::BaseSnapshot;
 use crate::partition::Partitioning;
 use crate::table::Table;
 use crate::uploads::Uploads;
-use crate::{entries, evolve, schema, snapshot, warnings};
+use crate::{entries, evolve, snapshot, warnings};
 
 /// The least time between two looks for columns that would take a rejected record or an ignored
 /// field.
@@ -85,7 +85,7 @@ impl Open {
             marks,
             nonce: format!("{:016x}", lake.random()?),
         };
-        let fields = schema::fields(&table.schema, &config.by_columns(&table, &types))?;
+        let fields = config.fields_of(&table, &types)?;
         let partitioning = Partitioning::of(&table, table.spec_id)?;
         let partitioner = (!partitioning.parts.is_empty())
             .then(|| Box::new(partitioning.clone()) as Box<dyn Partitioner>);
@@ -155,8 +155,7 @@ impl Open {
             .manifest
             .finish(&self.table, self.label, self.birth)
             .map_err(misfit)?;
-        let file = Bytes::from(file);
-        lake.one(&handle.manifest, |key| Call::put(key, file.clone()))?;
+        lake.put(&handle.manifest, file)?;
         Ok(Prepared {
             handle: serde_json::to_vec(&handle).map_err(broken)?,
             records: handle.rows.try_into().ok(),
@@ -181,7 +180,7 @@ impl Open {
                 lake.catalog
             )));
         }
-        let fields = schema::fields(&table.schema, &config.by_columns(&table, &self.types))?;
+        let fields = config.fields_of(&table, &self.types)?;
         if fields == self.fields {
             return Ok(false);
         }
@@ -202,8 +201,7 @@ impl Open {
                 .is_some_and(|old| old.kind == field.kind)
         }) {
             self.types = types.clone();
-            let fields =
-                schema::fields(&self.table.schema, &config.by_columns(&self.table, types))?;
+            let fields = config.fields_of(&self.table, types)?;
             if fields != self.fields {
                 self.files.writer.respell_fields(
                     &config.files_of(&self.table)?,

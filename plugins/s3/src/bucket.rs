@@ -30,25 +30,12 @@ pub(crate) enum Completion {
 }
 
 /// The parts of a transaction that have no response yet.
-pub(crate) struct Parts<P: Platform>(Requests<Option<String>, P>);
+pub(crate) type Parts<P> = Requests<Option<String>, P>;
 
 /// What became of the parts that have a response.
 pub(crate) enum Sent {
     Taken,
     UploadGone,
-}
-
-impl<P: Platform> Parts<P> {
-    pub(crate) fn new() -> Self {
-        Self(Requests::default())
-    }
-
-    pub(crate) fn add(&mut self, file: &File, part: weir_s3_link::PendingPart) {
-        self.0.add(
-            part.file,
-            Call::upload_part(upload(file), part.number, part.bytes),
-        );
-    }
 }
 
 impl<P: Platform> Bucket<P> {
@@ -128,7 +115,7 @@ impl<P: Platform> Bucket<P> {
         &self,
         keys: impl Iterator<Item = &'a str>,
     ) -> Result<Vec<bool>, Error> {
-        self.all(keys.map(Call::exists), |answer| answer)
+        self.all(keys.map(Call::exists))
     }
 
     /// Creates multipart uploads, and returns their ids. It sets no `Content-Encoding`, because a
@@ -137,10 +124,7 @@ impl<P: Platform> Bucket<P> {
         &self,
         keys: impl Iterator<Item = &'a str>,
     ) -> Result<Vec<String>, Error> {
-        self.all(
-            keys.map(|key| Call::create_upload(key).with_content_type(content_type(key))),
-            |answer| answer,
-        )
+        self.all(keys.map(|key| Call::create_upload(key).with_content_type(content_type(key))))
     }
 
     /// Returns when the host has all parts, and those without a response take at most `room_bytes`.
@@ -149,7 +133,7 @@ impl<P: Platform> Bucket<P> {
         parts: &mut Parts<P>,
         room_bytes: usize,
     ) -> Result<Sent, Error> {
-        while let Some((_, tag)) = parts.0.next(&self.client, &self.link, room_bytes)? {
+        while let Some((_, tag)) = parts.next(&self.client, &self.link, room_bytes)? {
             if tag?.is_none() {
                 return Ok(Sent::UploadGone);
             }
@@ -163,7 +147,6 @@ impl<P: Platform> Bucket<P> {
             files
                 .iter()
                 .map(|file| Call::list_parts_after(upload(file), None)),
-            |answer| answer,
         )?;
         files
             .iter()
@@ -196,7 +179,9 @@ impl<P: Platform> Bucket<P> {
         &self,
         files: &[(File, Vec<UploadedPart>)],
     ) -> Result<Vec<Completion>, Error> {
-        self.all(
+        Requests::all(
+            &self.client,
+            &self.link,
             files
                 .iter()
                 .map(|(file, parts)| Call::complete_upload(upload(file), parts)),
@@ -210,29 +195,22 @@ impl<P: Platform> Bucket<P> {
     }
 
     pub(crate) fn abort_uploads(&self, files: &[File]) -> Result<(), Error> {
-        self.all(
-            files.iter().map(|file| Call::abort_upload(upload(file))),
-            |answer| answer,
-        )
-        .map(drop)
+        self.all(files.iter().map(|file| Call::abort_upload(upload(file))))
+            .map(drop)
     }
 
     pub(crate) fn one<T>(&self, call: Call<T>) -> Result<T, Error> {
-        self.all([call].into_iter(), |answer| answer)?
+        self.all([call].into_iter())?
             .pop()
             .ok_or_else(|| broken("a request got no response"))
     }
 
-    fn all<T, U>(
-        &self,
-        calls: impl Iterator<Item = Call<T>>,
-        read: impl Fn(Result<T, Error>) -> Result<U, Error>,
-    ) -> Result<Vec<U>, Error> {
-        Requests::all(&self.client, &self.link, calls, read)
+    fn all<T>(&self, calls: impl Iterator<Item = Call<T>>) -> Result<Vec<T>, Error> {
+        Requests::all(&self.client, &self.link, calls, |answer| answer)
     }
 }
 
-fn upload(file: &File) -> Upload<'_> {
+pub(crate) fn upload(file: &File) -> Upload<'_> {
     Upload {
         name: &file.key,
         id: &file.upload,

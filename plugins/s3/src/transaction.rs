@@ -4,13 +4,13 @@
 //! part, and a crash can leak only empty uploads.
 
 use std::collections::BTreeMap;
-use std::time::UNIX_EPOCH;
 
+use weir_s3::Call;
 use weir_s3_link::{Files, Platform};
 use weir_sdk::error::broken;
 use weir_sdk::{Batch, Error, Prepared, Rejection, files};
 
-use crate::bucket::{Bucket, Parts, Sent};
+use crate::bucket::{Bucket, Parts, Sent, upload};
 use crate::note::{self, File, Handle, Stored, Write};
 
 pub(crate) struct Open<P: Platform> {
@@ -33,7 +33,7 @@ impl<P: Platform> Open<P> {
             files,
             stored,
             noted: BTreeMap::new(),
-            parts: Parts::new(),
+            parts: Parts::default(),
         }
     }
 
@@ -42,12 +42,7 @@ impl<P: Platform> Open<P> {
         bucket: &Bucket<P>,
         batch: Batch<'_>,
     ) -> Result<Vec<Rejection>, Error> {
-        let now_ms = bucket
-            .link
-            .platform
-            .wall_clock()
-            .duration_since(UNIX_EPOCH)
-            .map_or(0, |since| since.as_millis() as i64);
+        let now_ms = bucket.link.wall_ms();
         let rejections = self.files.writer.write(batch, now_ms)?;
         self.files.collect("use fewer folders in `prefix`")?;
         self.send(bucket, self.files.room_bytes())?;
@@ -81,12 +76,13 @@ impl<P: Platform> Open<P> {
             self.update_note(bucket)?;
         }
         for part in self.files.ready.drain(..) {
+            let noted = self.noted.get(&part.file);
+            let file = noted
+                .and_then(|noted| self.stored.note.files.get(*noted))
+                .ok_or_else(unknown_file)?;
             self.parts.add(
-                self.noted
-                    .get(&part.file)
-                    .and_then(|noted| self.stored.note.files.get(*noted))
-                    .ok_or_else(unknown_file)?,
-                part,
+                part.file,
+                Call::upload_part(upload(file), part.number, part.bytes),
             );
         }
         self.await_parts(bucket, room_bytes)
@@ -96,7 +92,7 @@ impl<P: Platform> Open<P> {
         match bucket.send_parts(&mut self.parts, room_bytes)? {
             Sent::Taken => Ok(()),
             Sent::UploadGone => {
-                self.parts = Parts::new();
+                self.parts = Parts::default();
                 bucket.abort_uploads(&self.stored.note.files)?;
                 Err(note::ended(&self.label))
             }

@@ -85,10 +85,8 @@ impl Statuses {
 
 /// Succeeds if the answer says that the target holds the part.
 pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
-    let (exception, by_status) = (
-        clickhouse::exception(answer),
-        config.statuses.failure(answer.status),
-    );
+    let exception = clickhouse::exception(answer);
+    let by_status = config.statuses.failure(answer.status);
     let is_unread = answer.status == MULTI_STATUS
         && !config.statuses.accepted.contains(&MULTI_STATUS)
         && !has_first_rules();
@@ -117,9 +115,12 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
             .and_then(|login| login.token.as_ref())
             .map_or("", |(token, _)| token),
     );
-    let error = Error::new(kind, excerpt(&config.url, &secrets, answer))
-        .with_code(answer.status)
-        .with_retry_after(retry_after(answer).unwrap_or_default());
+    let error = Error::new(
+        kind,
+        excerpt(&config.url, &secrets, answer.status, &answer.body),
+    )
+    .with_code(answer.status)
+    .with_retry_after(retry_after(answer).unwrap_or_default());
     let blames_status = by_status.is_some() || kind == ErrorKind::Refused;
     let error = match advice(config, answer).filter(|_| exception.is_none() && blames_status) {
         Some(advice) => error.with_advice(&advice),
@@ -145,11 +146,7 @@ fn blames_key(answer: &Answer) -> bool {
 }
 
 /// The status and the start of the body, on one line.
-pub(crate) fn excerpt(url: &Url, secrets: &Secrets, answer: &Answer) -> String {
-    excerpt_of(url, secrets, answer.status, &answer.body)
-}
-
-pub(crate) fn excerpt_of(url: &Url, secrets: &Secrets, status: u16, body: &[u8]) -> String {
+pub(crate) fn excerpt(url: &Url, secrets: &Secrets, status: u16, body: &[u8]) -> String {
     let mut message = format!("{} answered {status}", url.origin());
     // Masks first, because a cut could hide a secret from the search.
     let said = secrets.hide(&String::from_utf8_lossy(body));

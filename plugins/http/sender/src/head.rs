@@ -124,12 +124,11 @@ impl Head {
     }
 
     pub(crate) fn headers(&self, key: &str) -> Vec<(String, String)> {
-        let keyed = if let KeyLocation::Header(name) = &self.key_location {
-            Some((name.clone(), self.written(key)))
-        } else {
-            None
-        };
-        self.fixed.clone().into_iter().chain(keyed).collect()
+        let mut headers = Vec::from_iter(self.fixed.clone());
+        if let KeyLocation::Header(name) = &self.key_location {
+            headers.push((name.clone(), self.written(key)));
+        }
+        headers
     }
 
     /// The path with the query.

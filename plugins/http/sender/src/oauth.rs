@@ -11,7 +11,7 @@ use weir_sdk::error::refused;
 use weir_sdk::http::{Body, Call, Limits};
 use weir_sdk::{Error, ErrorKind};
 
-use crate::answer::excerpt_of;
+use crate::answer::excerpt;
 use crate::secrets::Secrets;
 use crate::url::Url;
 
@@ -88,15 +88,11 @@ impl Login {
     }
 
     /// For each request. Their names are in lower case.
-    pub fn with_headers(self, headers: &BTreeMap<String, String>) -> Self {
-        let secrets = headers
-            .values()
-            .fold(self.secrets, |secrets, value| secrets.with(value));
-        Self {
-            secrets,
-            headers: headers.clone(),
-            ..self
+    pub fn set_headers(&mut self, headers: &BTreeMap<String, String>) {
+        for value in headers.values() {
+            self.secrets = self.secrets.with(value);
         }
+        self.headers = headers.clone();
     }
 
     /// Asks for a new one if the last is near its end.
@@ -113,7 +109,7 @@ impl Login {
                 } else {
                     ErrorKind::Refused
                 };
-                let said = excerpt_of(&self.url, &self.secrets, answer.status, &answer.body);
+                let said = excerpt(&self.url, &self.secrets, answer.status, &answer.body);
                 return Err(Error::new(kind, said)
                     .with_advice(&format!("check the options under `{}`", self.key)));
             }

@@ -2,7 +2,7 @@
 //! time limit.
 
 use std::rc::Rc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use weir_s3::{Method, Request, Response, Server, Transport};
 use weir_sdk::Error;
@@ -56,6 +56,13 @@ impl<P: Platform> Link<P> {
 
     pub fn start_call(&mut self) {
         self.until_ms = self.platform.now_ms() + self.call_limit_ms * 9 / 10;
+    }
+
+    /// The milliseconds since 1970.
+    pub fn wall_ms(&self) -> i64 {
+        self.now()
+            .duration_since(UNIX_EPOCH)
+            .map_or(0, |since| since.as_millis() as i64)
     }
 
     /// The time that the current call has left.
