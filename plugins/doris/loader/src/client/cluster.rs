@@ -121,13 +121,7 @@ impl<T: Transport> DorisClient<T> {
             return Ok(server);
         }
         self.try_front_ends(|client, server| {
-            let request = Request {
-                method: Method::Put,
-                server,
-                path: path.to_owned(),
-                headers: no_body(headers),
-            };
-            client.locate(request, deadline.work_until_ms())
+            client.locate(empty_put(server, path, headers), deadline.work_until_ms())
         })
     }
 
@@ -141,15 +135,7 @@ impl<T: Transport> DorisClient<T> {
         let path = format!("/api/{}/_stream_load_2pc", encode_segment(database));
         let until_ms = deadline.work_until_ms();
         let send = |client: &mut Self, server: Endpoint| {
-            let request = Request {
-                method: Method::Put,
-                server,
-                path: path.clone(),
-                headers: no_body(headers),
-            };
-            client
-                .follow(request, until_ms)
-                .map(|response| DorisReply::of(&response))
+            client.follow(empty_put(server, &path, headers), until_ms)
         };
         match self.next_back_end() {
             Some(server) => send(self, server).map_err(ServerFailure::into_error),
@@ -260,9 +246,7 @@ impl<T: Transport> DorisClient<T> {
                     }
                     _ => upload.early_response(until_ms),
                 });
-            answer
-                .map(|response| DorisReply::of(&response))
-                .map_err(|error| ServerFailure::ThisServer(transport_error(&error)))
+            Ok(DorisReply::of(&answer?))
         })
     }
 
@@ -290,7 +274,6 @@ impl<T: Transport> DorisClient<T> {
             headers: self.common_headers(),
         };
         self.follow(request, deadline.at_ms)
-            .map(|response| DorisReply::of(&response))
     }
 
     /// The timeouts of a load, whose connection stays open for the whole epoch.
@@ -349,12 +332,12 @@ impl<T: Transport> DorisClient<T> {
     }
 
     /// Sends a request and follows redirects with all its headers.
-    fn follow(&self, mut request: Request, until_ms: u64) -> Result<Response, ServerFailure> {
+    fn follow(&self, mut request: Request, until_ms: u64) -> Result<DorisReply, ServerFailure> {
         for _ in 0..=HOP_LIMIT {
             let response = self.send(&request, until_ms)?;
             match self.redirected(&request, &response)? {
                 Some(server) => request.server = server,
-                None => return Ok(response),
+                None => return Ok(DorisReply::of(&response)),
             }
         }
         Err(ServerFailure::ThisServer(unavailable(format!(
@@ -389,9 +372,7 @@ impl<T: Transport> DorisClient<T> {
 
     fn send(&self, request: &Request, until_ms: u64) -> Result<Response, ServerFailure> {
         let limits = self.limits(until_ms).map_err(ServerFailure::AllServers)?;
-        self.transport
-            .exchange(request, limits)
-            .map_err(|error| ServerFailure::ThisServer(transport_error(&error)))
+        Ok(self.transport.exchange(request, limits)?)
     }
 
     /// The server that a response redirects to, or `None` if it is no redirect. Only the statuses
@@ -409,9 +390,9 @@ impl<T: Transport> DorisClient<T> {
             .map_err(|error| match request.method {
                 // The redirect uses the master's registered address. The configuration may list the
                 // master under another address.
-                Method::Get => ServerFailure::ThisServer(redirect_error(&error)),
+                Method::Get => ServerFailure::ThisServer(refused(error)),
                 // The redirect goes to a back end, and all front ends know the same back ends.
-                Method::Post | Method::Put => ServerFailure::AllServers(redirect_error(&error)),
+                Method::Post | Method::Put => ServerFailure::AllServers(refused(error)),
             })
     }
 
@@ -426,6 +407,12 @@ impl<T: Transport> DorisClient<T> {
     }
 }
 
+impl From<TransportError> for ServerFailure {
+    fn from(error: TransportError) -> Self {
+        Self::ThisServer(error.into())
+    }
+}
+
 impl ServerFailure {
     fn into_error(self) -> Error {
         match self {
@@ -436,28 +423,20 @@ impl ServerFailure {
 
 /// Converts the failure of a request that got no response into a sink error.
 pub(crate) fn transport_error(error: &TransportError) -> Error {
-    match error {
-        TransportError::NotGranted { .. } | TransportError::Malformed { .. } => {
-            refused(error.to_string())
-        }
-        TransportError::Unreachable { .. }
-        | TransportError::Broken { .. }
-        | TransportError::EarlyAnswer { .. }
-        | TransportError::TimedOut { .. } => unavailable(error.to_string()),
-    }
+    error.clone().into()
 }
 
-/// Converts the reason for not following a redirect into a sink error, which is not retried.
-pub(crate) fn redirect_error(error: &EndpointError) -> Error {
-    refused(error.to_string())
-}
-
-/// A copy of `headers` with `Content-Length: 0`, for a request without a body.
-fn no_body(headers: &[(String, String)]) -> Vec<(String, String)> {
+/// A PUT request without a body, which has `Content-Length: 0`.
+fn empty_put(server: Endpoint, path: &str, headers: &[(String, String)]) -> Request {
     let mut headers = headers.to_vec();
     headers.retain(|(name, _)| name != "Content-Length");
     headers.push(("Content-Length".into(), "0".into()));
-    headers
+    Request {
+        method: Method::Put,
+        server,
+        path: path.to_owned(),
+        headers,
+    }
 }
 
 /// Combines the failures of several servers. The result is retriable if any of them may recover.
@@ -467,9 +446,8 @@ fn combine_failures(failures: Vec<Error>) -> Error {
             .iter()
             .any(|error| error.kind == ErrorKind::Unavailable);
     let code = failures
-        .iter()
+        .last()
         .map(|error| error.code.clone())
-        .next_back()
         .unwrap_or_default();
     let mut messages: Vec<String> = Vec::new();
     for failure in failures {

@@ -1,11 +1,11 @@
 //! Starts a load: sends its headers to a front end, and then to the back end that the front end
 //! redirects to. Both sinks begin their loads this way.
 
-use weir_sdk::error::unavailable;
+use weir_sdk::error::{refused, unavailable};
 use weir_sdk::http::{Endpoint, Method, Request, Response, Transport, TransportError, Upload as _};
 use weir_sdk::{Error, ErrorKind};
 
-use crate::client::cluster::{DorisClient, redirect_error, transport_error};
+use crate::client::cluster::DorisClient;
 use crate::client::deadline::CallDeadline;
 use crate::client::reply::DorisReply;
 use crate::client::verdict::refuses_compression;
@@ -42,7 +42,7 @@ impl<T: Transport> DorisClient<T> {
                 headers: headers.clone(),
             };
             let error = match self.offer(&mut request, deadline)? {
-                LoadStart::Broken(error) if error.nothing_sent() => transport_error(&error),
+                LoadStart::Broken(error) if error.nothing_sent() => Error::from(error),
                 start => return Ok((request.server, start)),
             };
             if error.kind == ErrorKind::Refused || !self.wait_before_retry(attempt, deadline) {
@@ -77,7 +77,7 @@ impl<T: Transport> DorisClient<T> {
                 }) => {
                     request.server = self
                         .redirect_of(request, location.as_deref())
-                        .map_err(|error| redirect_error(&error))?;
+                        .map_err(refused)?;
                 }
                 answer => return Ok(answer.map_or_else(LoadStart::Broken, LoadStart::Answered)),
             }

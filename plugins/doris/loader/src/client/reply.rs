@@ -77,25 +77,21 @@ impl DorisReply {
         if response.status != 200 {
             return other();
         }
-        match serde_json::from_str(&text).or_else(|error| without_first_error(&text).ok_or(error)) {
-            Ok(Value::Object(fields)) if fields.contains_key("Status") => {
-                serde_json::from_value(Value::Object(fields))
-                    .map_or_else(|_| other(), |load| Self::Load(Box::new(load)))
-            }
-            Ok(Value::Object(fields)) => match (
-                fields.get("status"),
-                fields.get("code").and_then(Value::as_i64),
-            ) {
-                (Some(Value::String(status)), _) => Self::Short {
-                    status: status.clone(),
-                    msg: text_of(fields.get("msg")),
-                },
-                (_, Some(code)) => Self::Entity {
-                    code,
-                    msg: text_of(fields.get("msg")),
-                    data: fields.get("data").cloned().unwrap_or(Value::Null),
-                },
-                _ => other(),
+        let json = serde_json::from_str(&text)
+            .ok()
+            .or_else(|| without_first_error(&text));
+        let json: Value = json.unwrap_or_default();
+        if json.get("Status").is_some() {
+            return serde_json::from_value(json).map_or_else(|_| other(), Self::Load);
+        }
+        let field = |name| json.get(name).cloned().unwrap_or_default();
+        let msg = text_of(&field("msg"));
+        match (field("status"), field("code").as_i64()) {
+            (Value::String(status), _) => Self::Short { status, msg },
+            (_, Some(code)) => Self::Entity {
+                code,
+                msg,
+                data: field("data"),
             },
             _ => other(),
         }
@@ -107,7 +103,7 @@ impl DorisReply {
             Self::Load(load) => sanitize(&format!("{} {}", load.status, load.message)),
             Self::Short { status, msg } => sanitize(&format!("{status} {msg}")),
             Self::Entity { code, msg, data } => {
-                sanitize(&format!("{code} {msg} {}", text_of(Some(data))))
+                sanitize(&format!("{code} {msg} {}", text_of(data)))
             }
             Self::Other {
                 http_status: 403,
@@ -125,11 +121,11 @@ fn without_first_error(text: &str) -> Option<Value> {
     serde_json::from_str(&format!("{}}}", fields.trim_end().strip_suffix(',')?)).ok()
 }
 
-fn text_of(value: Option<&Value>) -> String {
+fn text_of(value: &Value) -> String {
     match value {
-        None | Some(Value::Null) => String::new(),
-        Some(Value::String(text)) => text.clone(),
-        Some(other) => other.to_string(),
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
     }
 }
 

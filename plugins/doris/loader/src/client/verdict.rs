@@ -137,7 +137,7 @@ fn abort_reason(message: &str) -> String {
 /// Classifies Doris's reply to a commit.
 pub(crate) fn commit_answer(reply: &DorisReply) -> DorisCommitAnswer {
     let message = reply.summary();
-    let Some(msg) = short_message(reply) else {
+    let DorisReply::Short { msg, .. } = reply else {
         return if is_refusal(reply) {
             DorisCommitAnswer::Refused(message)
         } else {
@@ -166,7 +166,7 @@ pub(crate) fn commit_answer(reply: &DorisReply) -> DorisCommitAnswer {
 /// Classifies Doris's reply to an abort by label.
 pub(crate) fn abort_answer(reply: &DorisReply) -> DorisAbortAnswer {
     let message = reply.summary();
-    let Some(msg) = short_message(reply) else {
+    let DorisReply::Short { msg, .. } = reply else {
         return if is_refusal(reply) {
             DorisAbortAnswer::Refused(message)
         } else {
@@ -188,13 +188,6 @@ pub(crate) fn abort_answer(reply: &DorisReply) -> DorisAbortAnswer {
         Some(PhraseMeaning::NotPrepared | PhraseMeaning::Retry) | None => {
             DorisAbortAnswer::Retry(message)
         }
-    }
-}
-
-fn short_message(reply: &DorisReply) -> Option<&str> {
-    match reply {
-        DorisReply::Short { msg, .. } => Some(msg),
-        DorisReply::Load(_) | DorisReply::Entity { .. } | DorisReply::Other { .. } => None,
     }
 }
 

@@ -3,6 +3,7 @@
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
+use weir_table::Keys;
 use weir_table::changes::warn_of_text_mark;
 
 use crate::client::messages::warn_once;
@@ -14,18 +15,16 @@ use crate::table::definition::{DorisTable, KeyModel, SequenceColumn};
 /// unique key.
 pub(crate) fn check_table(table: &DorisTable, config: &DorisConfig) -> Result<Vec<String>, Error> {
     let name = &config.table;
+    let Keys { key, version, .. } = &config.options.keys;
     if table.model != KeyModel::Unique {
         return Err(refused(format!(
             "`key`, `deleted` and `version` need a table with a UNIQUE KEY, and {name} has none; \
              remove these options"
         )));
     }
-    if let Some(column) = config
-        .options
-        .keys
-        .key
+    if let Some(column) = key
         .iter()
-        .chain(&config.options.keys.version)
+        .chain(version)
         .find(|column| table.column(column).is_none())
     {
         return Err(refused(format!(
@@ -37,15 +36,14 @@ pub(crate) fn check_table(table: &DorisTable, config: &DorisConfig) -> Result<Ve
         some.iter()
             .all(|one| all.iter().any(|other| other.eq_ignore_ascii_case(one)))
     };
-    let is_same =
-        within(&config.options.keys.key, &reported) && within(&reported, &config.options.keys.key);
-    if !is_same && !config.options.keys.key.is_empty() && !reported.is_empty() {
+    let is_same = within(key, &reported) && within(&reported, key);
+    if !is_same && !key.is_empty() && !reported.is_empty() {
         return Err(refused(format!(
             "the unique key of the table {name} is {}; correct or remove the option `key`",
             reported.join(", ")
         )));
     }
-    if reported.is_empty() && config.options.keys.key.is_empty() && config.deleted().is_some() {
+    if reported.is_empty() && key.is_empty() && config.deleted().is_some() {
         return Err(refused(format!(
             "this version of Doris does not report the key of the table {name}; list its columns \
              in `key`"
@@ -53,7 +51,7 @@ pub(crate) fn check_table(table: &DorisTable, config: &DorisConfig) -> Result<Ve
     }
     check_sequence(table, config).map_err(refused)?;
     Ok(if reported.is_empty() {
-        config.options.keys.key.clone()
+        key.clone()
     } else {
         reported
     })

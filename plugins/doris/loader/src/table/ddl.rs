@@ -45,7 +45,7 @@ pub(crate) fn keeper(
         config: config.clone(),
         table,
     };
-    let relation = statements.relation(&config.table);
+    let relation = statements.target();
     let mut options = config.options.for_keeper(relation, None, setup);
     options.keeps_numeric_times = true;
     Keeper::new(options, statements, setup)
@@ -165,7 +165,7 @@ impl Target for DdlBuilder {
         });
         format!(
             "ALTER TABLE {} ADD COLUMN ({})",
-            self.relation(&self.config.table),
+            self.target(),
             Vec::from_iter(declared).join(", ")
         )
     }
@@ -184,7 +184,7 @@ impl Target for DdlBuilder {
         can_be_default.then(|| {
             format!(
                 "ALTER TABLE {} ADD COLUMN ({})",
-                self.relation(&self.config.table),
+                self.target(),
                 declare(&column, "")
             )
         })
@@ -193,7 +193,7 @@ impl Target for DdlBuilder {
     fn rename_column(&self, _: &model::Table, old: &str, new: &str) -> Option<String> {
         Some(format!(
             "ALTER TABLE {} RENAME COLUMN {} {}",
-            self.relation(&self.config.table),
+            self.target(),
             quote_name(old),
             quote_name(new)
         ))

@@ -56,7 +56,7 @@ impl DdlBuilder {
         }
         format!(
             "ALTER TABLE {} MODIFY COLUMN {}",
-            self.relation(&self.config.table),
+            self.target(),
             declare(&new, if is_key { "KEY" } else { "" })
         )
     }
@@ -100,7 +100,7 @@ impl DdlBuilder {
                     "SHOW CREATE TABLE {}. Doris cannot make this change in place, so create a \
                      new table from that text, with the key ({}) and {}. Copy the rows with \
                      INSERT INTO … SELECT, and swap the names, {WHEN_TO_SWAP}",
-                    self.relation(&self.config.table),
+                    self.target(),
                     quote_names(key),
                     declare_all(changed.to_vec(), key).join(", ")
                 )

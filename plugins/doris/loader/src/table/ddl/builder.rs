@@ -21,6 +21,11 @@ pub(super) struct DdlBuilder {
 }
 
 impl DdlBuilder {
+    /// The quoted name of the configured table, with its database.
+    pub(super) fn target(&self) -> String {
+        self.relation(&self.config.table)
+    }
+
     /// The quoted name of `table`, qualified with the configured database.
     pub(super) fn relation(&self, table: &str) -> String {
         format!(

@@ -76,7 +76,7 @@ impl DdlBuilder {
             .collect();
         Ok(format!(
             "CREATE TABLE {} (\n  {}\n) {}\nPROPERTIES ({})",
-            self.relation(&self.config.table),
+            self.target(),
             declare_all(columns, &key).join(",\n  "),
             clauses.join(" "),
             properties.join(", ")
