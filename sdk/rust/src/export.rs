@@ -73,9 +73,9 @@ macro_rules! export {
     ($sink:ty) => { $crate::export!(@with $sink, WeirExports, INSTANCE,); };
     ($sink:ty, timer) => {
         $crate::export!(@with $sink, WeirExports, INSTANCE,
-            impl $crate::export::timer::exports::weir::timer::timer::Guest for WeirExports {
+            impl weir_export::timer::exports::weir::timer::timer::Guest for WeirExports {
                 fn tick(last: bool) -> Result<Option<u32>, String> {
-                    $crate::export::call(&INSTANCE, |sink| sink.tick(last)).map_err(|error| error.message)
+                    weir_export::call(&INSTANCE, |sink| sink.tick(last)).map_err(|error| error.message)
                 }
             }
             $crate::export::timer::export!(WeirExports with_types_in $crate::export::timer);
@@ -94,24 +94,24 @@ macro_rules! export {
     };
     ($sink:ty, table) => {
         $crate::export!(@with $crate::rows::Table<$sink>, WeirExports, INSTANCE,
-            impl $crate::export::table::wit::Guest for WeirExports {
-                fn read_table() -> Result<$crate::rows::Definition, $crate::export::wit::Error> {
-                    $crate::export::table::ask(&INSTANCE, $crate::rows::TableSink::read_table)
+            impl weir_export::table::wit::Guest for WeirExports {
+                fn read_table() -> Result<$crate::rows::Definition, weir_wit::Error> {
+                    weir_export::table::ask(&INSTANCE, $crate::rows::TableSink::read_table)
                 }
-                fn choose_type(wanted: $crate::rows::DataType, is_key: bool) -> Result<(String, $crate::rows::DataType), $crate::export::wit::Error> {
-                    $crate::export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::choose_type(sink, wanted, is_key))
+                fn choose_type(wanted: $crate::rows::DataType, is_key: bool) -> Result<(String, $crate::rows::DataType), weir_wit::Error> {
+                    weir_export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::choose_type(sink, wanted, is_key))
                 }
-                fn statement(change: $crate::rows::Change) -> Result<Option<String>, $crate::export::wit::Error> {
-                    $crate::export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::statement(sink, change))
+                fn statement(change: $crate::rows::Change) -> Result<Option<String>, weir_wit::Error> {
+                    weir_export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::statement(sink, change))
                 }
-                fn execute(statement: String) -> Result<(), $crate::export::wit::Error> {
-                    $crate::export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::execute(sink, &statement))
+                fn execute(statement: String) -> Result<(), weir_wit::Error> {
+                    weir_export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::execute(sink, &statement))
                 }
-                fn write(label: String, rows: $crate::rows::Rows) -> Result<Vec<$crate::export::wit::Rejection>, $crate::export::wit::Error> {
-                    $crate::export::table::write(&INSTANCE, &label, &rows)
+                fn write(label: String, rows: $crate::rows::Rows) -> Result<Vec<weir_wit::Rejection>, weir_wit::Error> {
+                    weir_export::table::write(&INSTANCE, &label, &rows)
                 }
-                fn read_rows(columns: Vec<String>, page: u32) -> Result<Vec<$crate::rows::TextRow>, $crate::export::wit::Error> {
-                    $crate::export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::read_rows(sink, &columns, page))
+                fn read_rows(columns: Vec<String>, page: u32) -> Result<Vec<$crate::rows::TextRow>, weir_wit::Error> {
+                    weir_export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::read_rows(sink, &columns, page))
                 }
             }
             $crate::export::table::bindings::export!(WeirExports with_types_in $crate::export::table::bindings);
@@ -124,29 +124,29 @@ macro_rules! export {
         );
     };
     (@look $exports:ident, $slot:ident) => {
-        impl $crate::export::look::exports::weir::table::look::Guest for $exports {
-            fn look() -> $crate::export::WitFit {
-                $crate::export::look_at_schema(&$slot)
+        impl weir_export::look::exports::weir::table::look::Guest for $exports {
+            fn look() -> weir_export::WitFit {
+                weir_export::look_at_schema(&$slot)
             }
         }
         $crate::export::look::export!($exports with_types_in $crate::export::look);
     };
     (@migrate $exports:ident, $slot:ident) => {
-        impl $crate::export::migration::Guest for $exports {
+        impl weir_export::migration::Guest for $exports {
             fn keeps_copy() -> bool {
-                $crate::export::migration::keeps_copy(&$slot)
+                weir_export::migration::keeps_copy(&$slot)
             }
-            fn migrate(request: $crate::export::migration::wit::Request) -> Result<$crate::export::migration::wit::Outcome, $crate::export::migration::Failure> {
-                $crate::export::migration::migrate(&$slot, request)
+            fn migrate(request: weir_export::migration::wit::Request) -> Result<weir_export::migration::wit::Outcome, weir_export::migration::Failure> {
+                weir_export::migration::migrate(&$slot, request)
             }
-            fn move_aside(suffix: String) -> Result<Option<String>, $crate::export::migration::Failure> {
-                $crate::export::migration::call(&$slot, |sink| $crate::migration::Migrate::move_aside(sink, &suffix))
+            fn move_aside(suffix: String) -> Result<Option<String>, weir_export::migration::Failure> {
+                weir_export::migration::call(&$slot, |sink| $crate::migration::Migrate::move_aside(sink, &suffix))
             }
-            fn stored() -> Result<$crate::export::migration::wit::StoredTable, $crate::export::migration::Failure> {
-                $crate::export::migration::stored(&$slot)
+            fn stored() -> Result<weir_export::migration::wit::StoredTable, weir_export::migration::Failure> {
+                weir_export::migration::stored(&$slot)
             }
-            fn read_page(columns: Vec<String>, page: u32) -> Result<Vec<u8>, $crate::export::migration::Failure> {
-                $crate::export::migration::call(&$slot, |sink| $crate::migration::Migrate::read_page(sink, &columns, page))
+            fn read_page(columns: Vec<String>, page: u32) -> Result<Vec<u8>, weir_export::migration::Failure> {
+                weir_export::migration::call(&$slot, |sink| $crate::migration::Migrate::read_page(sink, &columns, page))
             }
         }
         $crate::export::migration::bindings::export!($exports with_types_in $crate::export::migration::bindings);
@@ -154,25 +154,26 @@ macro_rules! export {
     (@deferred $sink:ty, $exports:ident, $slot:ident, $($more:tt)*) => {
         const _: () = {
             use ::std::{cell::RefCell, result::Result};
+            use $crate::export::{self as weir_export, wit as weir_wit};
 
             $crate::export!(@project);
             struct $exports;
             ::std::thread_local!(static $slot: RefCell<Option<$sink>> = const { RefCell::new(None) });
 
-            impl $crate::export::deferred::bindings::exports::weir::deferred::sender::Guest for $exports {
-                fn describe() -> $crate::export::Description {
-                    $crate::export::deferred::describe::<$sink>(env!("CARGO_PKG_VERSION"))
+            impl weir_export::deferred::bindings::exports::weir::deferred::sender::Guest for $exports {
+                fn describe() -> weir_export::Description {
+                    weir_export::deferred::describe::<$sink>(env!("CARGO_PKG_VERSION"))
                 }
-                fn open(setup: $crate::export::wit::Setup) -> Result<$crate::export::wit::Profile, $crate::export::wit::Error> {
-                    $crate::export::deferred::open(&$slot, setup)
+                fn open(setup: weir_wit::Setup) -> Result<weir_wit::Profile, weir_wit::Error> {
+                    weir_export::deferred::open(&$slot, setup)
                 }
                 fn send(
                     key: String,
-                    input: $crate::export::wit::Input,
-                    part: Vec<$crate::export::wit::RecordBatch>,
+                    input: weir_wit::Input,
+                    part: Vec<weir_wit::RecordBatch>,
                     sent_before_s: Option<u32>,
-                ) -> Result<(), $crate::export::wit::Error> {
-                    $crate::export::deferred::send(&$slot, &key, input, part, sent_before_s)
+                ) -> Result<(), weir_wit::Error> {
+                    weir_export::deferred::send(&$slot, &key, input, part, sent_before_s)
                 }
             }
             $crate::export::deferred::bindings::export!($exports with_types_in $crate::export::deferred::bindings);
@@ -187,37 +188,38 @@ macro_rules! export {
     (@with $sink:ty, $exports:ident, $slot:ident, $($more:tt)*) => {
         const _: () = {
             use ::std::{cell::RefCell, result::Result};
+            use $crate::export::{self as weir_export, wit as weir_wit};
 
             $crate::export!(@project);
             struct $exports;
             ::std::thread_local!(static $slot: RefCell<Option<$crate::Instance<$sink>>> = const { RefCell::new(None) });
 
-            impl $crate::export::sink::exports::weir::sink::sink::Guest for $exports {
-                fn describe() -> $crate::export::Description {
-                    $crate::export::describe::<$sink>(env!("CARGO_PKG_VERSION"))
+            impl weir_export::sink::exports::weir::sink::sink::Guest for $exports {
+                fn describe() -> weir_export::Description {
+                    weir_export::describe::<$sink>(env!("CARGO_PKG_VERSION"))
                 }
-                fn open(setup: $crate::export::wit::Setup) -> Result<$crate::export::wit::Profile, $crate::export::wit::Error> {
-                    $crate::export::open(&$slot, setup)
+                fn open(setup: weir_wit::Setup) -> Result<weir_wit::Profile, weir_wit::Error> {
+                    weir_export::open(&$slot, setup)
                 }
-                fn begin(transaction: $crate::Transaction, repair: bool) -> Result<(), $crate::export::wit::Error> {
-                    $crate::export::begin(&$slot, transaction, repair)
+                fn begin(transaction: $crate::Transaction, repair: bool) -> Result<(), weir_wit::Error> {
+                    weir_export::begin(&$slot, transaction, repair)
                 }
-                fn invoke(label: String, batch: $crate::export::wit::RecordBatch) -> Result<Vec<$crate::export::wit::Rejection>, $crate::export::wit::Error> {
-                    $crate::export::invoke(&$slot, &label, batch)
+                fn invoke(label: String, batch: weir_wit::RecordBatch) -> Result<Vec<weir_wit::Rejection>, weir_wit::Error> {
+                    weir_export::invoke(&$slot, &label, batch)
                 }
-                fn precommit(label: String) -> Result<$crate::Prepared, $crate::export::wit::Error> {
-                    $crate::export::call(&$slot, |sink| sink.precommit(&label))
+                fn precommit(label: String) -> Result<$crate::Prepared, weir_wit::Error> {
+                    weir_export::call(&$slot, |sink| sink.precommit(&label))
                 }
-                fn commit(transaction: $crate::Transaction, handle: Vec<u8>) -> Result<$crate::Verdict, $crate::export::wit::Error> {
-                    $crate::export::call(&$slot, |sink| sink.commit(transaction, &handle))
+                fn commit(transaction: $crate::Transaction, handle: Vec<u8>) -> Result<$crate::Verdict, weir_wit::Error> {
+                    weir_export::call(&$slot, |sink| sink.commit(transaction, &handle))
                 }
-                fn abort(transaction: $crate::Transaction) -> Result<(), $crate::export::wit::Error> {
-                    $crate::export::call(&$slot, |sink| sink.abort(transaction))
+                fn abort(transaction: $crate::Transaction) -> Result<(), weir_wit::Error> {
+                    weir_export::call(&$slot, |sink| sink.abort(transaction))
                 }
             }
-            impl $crate::export::joint::Guest for $exports {
-                fn commit_all(all: Vec<$crate::export::joint::Decided>) -> Result<Vec<$crate::Verdict>, $crate::export::wit::Error> {
-                    $crate::export::commit_all(&$slot, all)
+            impl weir_export::joint::Guest for $exports {
+                fn commit_all(all: Vec<weir_export::joint::Decided>) -> Result<Vec<$crate::Verdict>, weir_wit::Error> {
+                    weir_export::commit_all(&$slot, all)
                 }
             }
             $crate::export::sink::export!($exports with_types_in $crate::export::sink);
