@@ -292,14 +292,9 @@ impl<N: Network> Cluster<N> {
             return Ok(());
         }
         // A broker's error may be about one topic alone.
-        let mut describe = || {
-            self.describe(Some(&new)).map(drop).or_else(|error| {
-                if matches!(error.kind, ErrorKind::Broker(_)) {
-                    Ok(())
-                } else {
-                    Err(error)
-                }
-            })
+        let mut describe = || match self.describe(Some(&new)) {
+            Err(error) if !matches!(error.kind, ErrorKind::Broker(_)) => Err(error),
+            _ => Ok(()),
         };
         describe().or_else(|_| describe())
     }
@@ -518,13 +513,11 @@ impl<N: Network> Cluster<N> {
             version,
         )?;
         for result in &answer.results {
-            check(result.error_code, format_args!("the settings of {name}")).or_else(|error| {
-                if error.is_denial() {
-                    Ok(())
-                } else {
-                    Err(error)
-                }
-            })?;
+            if let Err(error) = check(result.error_code, format_args!("the settings of {name}"))
+                && !error.is_denial()
+            {
+                return Err(error);
+            }
         }
         let settings = answer.results.into_iter().flat_map(|result| result.configs);
         Ok(settings

@@ -152,18 +152,17 @@ impl Login {
         ]
         .iter()
         .any(|key| key.is_some());
+        let has_token = has_client
+            || self.token_file.is_some()
+            || self.token_url.is_some()
+            || !self.extensions.is_empty();
         if self.mechanism != Mechanism::Bearer {
             refuse(
                 self.user.is_none() || self.password.is_none(),
                 "PLAIN and SCRAM need `user` and `password`",
             )?;
-            let has_token = has_client
-                || self.aws.is_some()
-                || self.token_file.is_some()
-                || self.token_url.is_some()
-                || !self.extensions.is_empty();
             return refuse(
-                has_token,
+                has_token || self.aws.is_some(),
                 "PLAIN and SCRAM accept only `user` and `password`; for a token, write \
                  `mechanism: OAUTHBEARER`",
             );
@@ -173,12 +172,8 @@ impl Login {
             "OAUTHBEARER does not use `user` or `password`; remove them",
         )?;
         if let Some(aws) = &self.aws {
-            let has_other = has_client
-                || self.token_file.is_some()
-                || self.token_url.is_some()
-                || !self.extensions.is_empty();
             refuse(
-                has_other,
+                has_token,
                 "together with `aws`, `sasl` accepts only `mechanism`; remove its other options",
             )?;
             return aws.signer().map(drop);

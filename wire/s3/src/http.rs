@@ -239,15 +239,8 @@ pub(crate) fn encode_pairs<V: AsRef<str>>(pairs: &[(&str, V)]) -> String {
         .map(|(name, value)| (*name, value.as_ref()))
         .collect();
     pairs.sort_unstable();
-    pairs
+    let pairs = pairs
         .iter()
-        .map(|(name, value)| {
-            format!(
-                "{}={}",
-                utf8_percent_encode(name, RESERVED),
-                utf8_percent_encode(value, RESERVED)
-            )
-        })
-        .collect::<Vec<_>>()
-        .join("&")
+        .map(|(name, value)| format!("{}={}", encode(name), encode(value)));
+    Vec::from_iter(pairs).join("&")
 }

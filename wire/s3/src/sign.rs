@@ -151,11 +151,10 @@ fn canonical(request: &Request, payload: &str, service: &str) -> (String, String
         .map(|(name, _)| *name)
         .collect::<Vec<_>>()
         .join(";");
-    let lines = headers
+    let lines: String = headers
         .iter()
         .map(|(name, value)| format!("{name}:{value}\n"))
-        .collect::<Vec<_>>()
-        .concat();
+        .collect();
     let (path, query) = request.path.split_once('?').unwrap_or((&request.path, ""));
     // Every other service encodes the path a second time.
     let path = if service == "s3" {

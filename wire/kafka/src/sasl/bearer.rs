@@ -2,7 +2,7 @@
 
 use std::io::Read as _;
 use std::path::Path;
-use std::sync::PoisonError;
+use std::sync::{MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::Login;
@@ -39,15 +39,9 @@ impl Login {
     pub(super) fn token(&self, network: &impl Network, limit: Duration) -> Result<String, Error> {
         match &self.token_file {
             Some(path) => read(path),
-            None if let Some(aws) = &self.aws => aws.token(
-                &mut self
-                    .shared
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .signer,
-                network,
-                limit,
-            ),
+            None if let Some(aws) = &self.aws => {
+                aws.token(&mut self.shared().signer, network, limit)
+            }
             None => self.issued(network, limit),
         }
     }
@@ -56,7 +50,7 @@ impl Login {
     /// expires.
     fn issued(&self, network: &impl Network, limit: Duration) -> Result<String, Error> {
         // Other connections wait here for the same token.
-        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shared = self.shared();
         let asked = Instant::now();
         if let Some(token) = shared.token.as_ref().filter(|token| asked < token.renew_at) {
             return Ok(token.text.clone());
@@ -96,6 +90,10 @@ impl Login {
         }
     }
 
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Shows the token to a broker.
     pub(super) fn bear(
         &self,
@@ -121,7 +119,7 @@ impl Login {
             if error.kind != ErrorKind::Refused {
                 return error;
             }
-            let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut shared = self.shared();
             (shared.token, shared.signer) = (None, None);
             let words = token
                 .split('.')
@@ -146,7 +144,7 @@ impl Login {
 
     /// Notes how a login ended. A refusal is retriable during the [`GRACE`].
     pub(super) fn judge<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
-        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shared = self.shared();
         match result {
             Ok(_) => (shared.has_worked, shared.refused_since) = (true, None),
             Err(error)

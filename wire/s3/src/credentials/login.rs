@@ -5,15 +5,13 @@ use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use data_encoding::HEXLOWER;
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 use weir_formats::time::{self, TimeZone};
 
 use super::{Keys, Source, Url, file, is_header_word};
 use crate::http::{encode_pairs, is_word};
 use crate::refusal::Refusal;
-use crate::sign::sign_for;
+use crate::sign::{hash, sign_for};
 use crate::{Error, ErrorKind, Method, Request, Server, Transport, xml};
 
 const ROLES: &str = "/latest/meta-data/iam/security-credentials/";
@@ -53,9 +51,16 @@ pub(super) fn session(source: &Source, transport: &impl Transport) -> Result<Ses
                 role_arn,
                 external_id.as_deref().map(|id| ("ExternalId", id)),
             );
-            let hash = HEXLOWER.encode(&Sha256::digest(&form));
+            let payload = hash(form.as_bytes());
             let mut request = post(sts, form);
-            sign_for("sts", &mut request, &hash, &keys, region, transport.now());
+            sign_for(
+                "sts",
+                &mut request,
+                &payload,
+                &keys,
+                region,
+                transport.now(),
+            );
             let advice = "Check `assume_role`, `external_id`, and the role's trust policy";
             Session::from_xml(
                 &ask(
