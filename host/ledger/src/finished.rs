@@ -64,23 +64,12 @@ pub(crate) async fn follow_decision<S: Sql>(
     Ok(())
 }
 
-/// See [`Ledger::finished`](crate::Ledger::finished). A reader can meet an older ledger, which
-/// lacks the table.
+/// See [`Ledger::finished`](crate::Ledger::finished).
 pub(crate) async fn page(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
     after: Option<&SplitId>,
 ) -> Result<Positions, LedgerError> {
-    if sql
-        .row(
-            "SELECT 1 FROM _sqlx_migrations WHERE description = 'finished splits'",
-            &[],
-        )
-        .await?
-        .is_none()
-    {
-        return Ok(Positions::new());
-    }
     let select = "SELECT split, place FROM finished_split WHERE pipeline = $1 AND split > $2 AND \
                   undone IS NULL ORDER BY split LIMIT 10000";
     let mut page = Positions::new();

@@ -1,5 +1,8 @@
 //! Read-only access to a ledger.
 
+#[cfg(feature = "sql")]
+pub(crate) mod stored;
+
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
@@ -39,16 +42,12 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
     /// See [`Ledger::finished`](crate::Ledger::finished).
     async fn finished(
         &self,
-        _pipeline: &PipelineId,
-        _after: Option<&SplitId>,
-    ) -> Result<Positions, LedgerError> {
-        Ok(Positions::new())
-    }
+        pipeline: &PipelineId,
+        after: Option<&SplitId>,
+    ) -> Result<Positions, LedgerError>;
 
     /// See [`Letters::open_letters`](crate::letters::Letters::open_letters).
-    async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError> {
-        Ok(BTreeMap::new())
-    }
+    async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError>;
 
     /// See [`Ledger::schema_history`](crate::Ledger::schema_history).
     async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;

@@ -258,18 +258,6 @@ pub(crate) async fn notes(
         .collect()
 }
 
-/// Like [`notes`], for a reader. It can meet an older ledger, which lacks the table.
-pub(crate) async fn notes_if_migrated(
-    sql: &mut impl Sql,
-    pipeline: &PipelineId,
-) -> Result<Vec<Note>, LedgerError> {
-    let migrated = "SELECT 1 FROM _sqlx_migrations WHERE description = 'note'";
-    match sql.row(migrated, &[]).await? {
-        Some(_) => notes(sql, pipeline).await,
-        None => Ok(Vec::new()),
-    }
-}
-
 pub(crate) async fn scan_state(
     sql: &mut impl Sql,
     pipeline: &PipelineId,

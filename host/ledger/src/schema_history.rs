@@ -29,15 +29,3 @@ pub(crate) async fn read(
     row.map(|row| row.bytes("body").map(<[u8]>::to_vec))
         .transpose()
 }
-
-/// Like [`read`], for a reader. It can meet an older ledger, which lacks the table.
-pub(crate) async fn read_if_migrated(
-    sql: &mut impl Sql,
-    pipeline: &PipelineId,
-) -> Result<Option<Vec<u8>>, LedgerError> {
-    let migrated = "SELECT 1 FROM _sqlx_migrations WHERE description = 'schema history'";
-    match sql.row(migrated, &[]).await? {
-        Some(_) => read(sql, pipeline).await,
-        None => Ok(None),
-    }
-}

@@ -161,20 +161,9 @@ pub(crate) async fn close(
     sql.run(update, &[pipeline, name, sink]).await.map(|_| true)
 }
 
-/// A reader may find a ledger that has no such list yet.
 pub(crate) async fn count_open(
     sql: &mut impl Sql,
 ) -> Result<BTreeMap<PipelineId, u64>, LedgerError> {
-    if sql
-        .row(
-            "SELECT 1 FROM _sqlx_migrations WHERE description = 'letters'",
-            &[],
-        )
-        .await?
-        .is_none()
-    {
-        return Ok(BTreeMap::new());
-    }
     let count = "SELECT pipeline, count(DISTINCT letter) AS letters FROM dead_letter WHERE state \
                  = 'open' GROUP BY pipeline";
     sql.rows(count, &[])

@@ -100,15 +100,6 @@ pub(crate) async fn all(sql: &mut impl Sql) -> Result<Pauses, LedgerError> {
     Ok(pauses)
 }
 
-/// Like [`all`], for a reader. It can meet an older ledger, which lacks the table.
-pub(crate) async fn all_if_migrated(sql: &mut impl Sql) -> Result<Pauses, LedgerError> {
-    let migrated = "SELECT 1 FROM _sqlx_migrations WHERE description = 'pauses'";
-    match sql.row(migrated, &[]).await? {
-        Some(_) => all(sql).await,
-        None => Ok(Pauses::new()),
-    }
-}
-
 pub(crate) async fn add(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<(), LedgerError> {
     let insert = "INSERT INTO pause VALUES ($1, 0, '', NULL, 0) ON CONFLICT DO NOTHING";
     sql.run(insert, &[pipeline.into()]).await.map(drop)

@@ -28,15 +28,6 @@ pub(crate) async fn read(
     Ok(questions)
 }
 
-/// Like [`read`], for a reader. It can meet an older ledger, which lacks the table.
-pub(crate) async fn read_if_migrated(sql: &mut impl Sql) -> Result<Questions, LedgerError> {
-    let migrated = "SELECT 1 FROM _sqlx_migrations WHERE description = 'questions'";
-    match sql.row(migrated, &[]).await? {
-        Some(_) => read(sql, None).await,
-        None => Ok(Questions::new()),
-    }
-}
-
 /// Applies a change, and returns whether it has found or made its question.
 pub(crate) async fn write(
     sql: &mut impl Sql,

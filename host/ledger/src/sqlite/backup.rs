@@ -9,7 +9,7 @@ use sqlx::sqlite::SqliteConnection;
 use sqlx::{ConnectOptions, Connection, query};
 
 use super::open::{check_path, contents};
-use super::reader::{ReadQuery, read};
+use super::reader::{Begin, read};
 use super::session::options;
 use crate::LedgerError;
 use crate::contents::Contents;
@@ -63,9 +63,11 @@ pub(super) async fn copy(from: &Path, to: &Path) -> Result<(), BackupError> {
         HEXLOWER.encode(&random)
     ));
     let copied = async {
-        if let Err(message) = read(&from, &Copy { to: &made }).await? {
-            return Err(failed(message));
-        }
+        read(&from, Begin::Nothing, &made, |conn, to| {
+            Box::pin(async { Ok(snapshot(conn, to).await) })
+        })
+        .await?
+        .map_err(failed)?;
         prepare(&made)
             .await
             .map_err(|error| failed(error.to_string()))?;
@@ -87,33 +89,17 @@ fn with_end(path: &Path, end: &str) -> PathBuf {
 }
 
 /// Writes a snapshot with `VACUUM INTO`.
-struct Copy<'a> {
-    to: &'a Path,
-}
-
-impl ReadQuery for Copy<'_> {
-    type Answer = Result<(), String>;
-    const IN_TRANSACTION: bool = false;
-
-    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Result<(), String>, LedgerError> {
-        // A host that started or stopped may have interrupted an earlier try.
-        if let Err(error) = crate::private_file()
-            .create(true)
-            .truncate(true)
-            .open(self.to)
-        {
-            return Ok(Err(error.to_string()));
-        }
-        let Some(to) = self.to.to_str() else {
-            return Ok(Err("its name is not UTF-8".to_owned()));
-        };
-        Ok(query("VACUUM INTO ?")
-            .bind(to.to_owned())
-            .execute(conn)
-            .await
-            .map(|_| ())
-            .map_err(|error| error.to_string()))
-    }
+async fn snapshot(conn: &mut SqliteConnection, to: &Path) -> Result<(), String> {
+    // A host that started or stopped may have interrupted an earlier try.
+    let emptied = crate::private_file().create(true).truncate(true).open(to);
+    drop(emptied.map_err(|error| error.to_string())?);
+    let to = to.to_str().ok_or("its name is not UTF-8")?;
+    query("VACUUM INTO ?")
+        .bind(to.to_owned())
+        .execute(conn)
+        .await
+        .map(drop)
+        .map_err(|error| error.to_string())
 }
 
 /// Clears the copy's lease, and stores the time of the backup for the first host that uses it.
