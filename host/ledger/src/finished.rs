@@ -4,7 +4,7 @@
 use weir_protocol::{Decision, PipelineId, Positions, ProtocolError, SplitId};
 
 use crate::LedgerError;
-use crate::sql::{Columns, OverLabels, Sql, Value, over_rows, signed};
+use crate::sql::{Columns, OverLabels, Sql, Value, number, over_rows};
 
 const UNDO: OverLabels = over_rows!(
     "UPDATE finished_split SET undone = $3 WHERE pipeline = $2 AND undone IS NULL AND split IN \
@@ -23,7 +23,7 @@ pub(crate) async fn follow_decision<S: Sql>(
     decision: &Decision,
 ) -> Result<(), LedgerError> {
     let pipeline = Value::from(&decision.pipeline);
-    let epoch = Value::Number(signed(decision.epoch.0)?);
+    let epoch = number(decision.epoch.0)?;
     if !decision.finished.is_empty() {
         let rows = decision
             .finished_positions()
@@ -44,7 +44,7 @@ pub(crate) async fn follow_decision<S: Sql>(
         }
     }
     if let Some(to) = decision.rewound_to {
-        let values = [pipeline, epoch, Value::Number(signed(to.0)?)];
+        let values = [pipeline, epoch, number(to.0)?];
         sql.run(
             "UPDATE finished_split SET undone = $2 WHERE pipeline = $1 AND undone IS NULL AND \
              epoch > $3",

@@ -214,13 +214,9 @@ impl Store {
     ) -> Result<&mut Pipeline, LedgerError> {
         match self.pipelines.get_mut(pipeline) {
             Some(known) if known.generation == ours => Ok(known),
-            Some(known) => Err(LedgerError::Fenced {
+            other => Err(LedgerError::Fenced {
                 ours,
-                found: known.generation,
-            }),
-            None => Err(LedgerError::Fenced {
-                ours,
-                found: Generation(0),
+                found: other.map_or(Generation(0), |known| known.generation),
             }),
         }
     }

@@ -10,7 +10,7 @@ use weir_protocol::{Epoch, Generation, Head, PipelineId};
 
 use crate::LedgerError;
 use crate::rows;
-use crate::sql::{Columns, Sql, Value, signed};
+use crate::sql::{Columns, Sql, number};
 
 /// A pipeline's progress at one of its durable writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,9 +62,7 @@ impl Lack {
         let head = Epoch(found.unsigned("head_epoch")?);
         let repairs = found.unsigned("repairs")?;
         let select = "SELECT hash FROM decision WHERE pipeline = $1 AND epoch = $2";
-        let made = sql
-            .row(select, &[pipeline.into(), Value::Number(signed(last.0)?)])
-            .await?;
+        let made = sql.row(select, &[pipeline.into(), number(last.0)?]).await?;
         match made.as_ref().map(|row| row.text("hash")).transpose()? {
             Some(made) if made != mark.head.hash.to_string() => {
                 return Ok(Some(Self::Another(last)));

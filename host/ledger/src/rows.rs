@@ -10,7 +10,7 @@ use weir_protocol::{
     Manifest, PipelineFacts, PipelineId, Replacement, Resolution, SweepDebt, Verdict,
 };
 
-use crate::sql::{Columns, Sql, Value, signed};
+use crate::sql::{Columns, Sql, Value, number};
 use crate::{LedgerError, PipelineSummary};
 
 /// Which decisions are wanted.
@@ -219,10 +219,7 @@ async fn attempts(
 ) -> Result<Vec<AttemptRecord>, LedgerError> {
     let select = "SELECT body FROM attempt WHERE pipeline = $1 AND generation = $2";
     let rows = sql
-        .rows(
-            select,
-            &[pipeline.into(), Value::Number(signed(generation.0)?)],
-        )
+        .rows(select, &[pipeline.into(), number(generation.0)?])
         .await?;
     let mut attempts: Vec<AttemptRecord> = rows
         .iter()

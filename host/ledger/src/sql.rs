@@ -205,6 +205,11 @@ fn missing(column: &str) -> LedgerError {
     LedgerError::corrupt(format!("{column} is missing in a row"))
 }
 
+/// An epoch, a generation or a count, as the value of a statement.
+pub(crate) fn number(number: u64) -> Result<Value<'static>, LedgerError> {
+    signed(number).map(Value::Number)
+}
+
 /// Both databases store only signed integers.
 pub(crate) fn signed(number: u64) -> Result<i64, LedgerError> {
     i64::try_from(number)

@@ -150,11 +150,7 @@ impl SqliteLedger {
             let mut session = self.decides.begin().await?;
             match write::catch_up(session.conn(), &pipeline, newest).await {
                 Ok(true) => session.commit(Step::RaiseGeneration).await?,
-                Ok(false) => session.rollback().await?,
-                Err(error) => {
-                    session.rollback().await?;
-                    return Err(error);
-                }
+                unchanged => session.end_with(unchanged.map(drop)).await?,
             }
         }
         Ok(())

@@ -19,7 +19,7 @@ use crate::letters::stored as letters;
 use crate::questions::stored as questions;
 use crate::reached::ProgressMark;
 use crate::rows::{self, to_json};
-use crate::sql::{Columns, Sql, Value, over_labels, signed};
+use crate::sql::{Columns, Sql, Value, number, over_labels, signed};
 use crate::{Holder, LedgerError};
 
 /// How the caller must end a decision's database transaction.
@@ -119,8 +119,8 @@ pub(crate) async fn raise(
     seen: Generation,
     manifest: &Manifest,
 ) -> Result<ProgressMark, LedgerError> {
-    let old = Value::Number(signed(seen.0)?);
-    let new = Value::Number(signed(seen.next().0)?);
+    let old = number(seen.0)?;
+    let new = number(seen.next().0)?;
     let known = pipeline_row(sql, pipeline).await?;
     let raised = match &known {
         None if seen == Generation(0) => {
@@ -160,15 +160,8 @@ pub(crate) async fn raise(
             .await?;
         } else {
             let owes = "UPDATE generation SET base = $1 WHERE pipeline = $2 AND generation = $3";
-            sql.run(
-                owes,
-                &[
-                    Value::Number(signed(before.head.epoch.0)?),
-                    pipeline.into(),
-                    old,
-                ],
-            )
-            .await?;
+            sql.run(owes, &[number(before.head.epoch.0)?, pipeline.into(), old])
+                .await?;
         }
     }
     if manifest.past.moved {
@@ -247,20 +240,18 @@ pub(crate) async fn decide(
 ) -> Result<Outcome, LedgerError> {
     let pipeline = &decision.pipeline;
     let hash = sealed.head.hash.to_string();
-    let epoch = Value::Number(signed(decision.epoch.0)?);
+    let epoch = number(decision.epoch.0)?;
     let extend = "UPDATE pipeline SET head_epoch = $1, head_hash = $2
          WHERE pipeline = $3 AND generation = $4 AND stepped_down = FALSE AND head_epoch = $5 AND \
                   head_hash = $6
          RETURNING generation, head_epoch, head_hash, repairs";
-    let generation = signed(decision.generation.0)?;
-    let base = signed(decision.base.0)?;
     let base_hash = decision.base_hash.to_string();
     let values = [
         epoch,
         Value::Text(&hash),
         pipeline.into(),
-        Value::Number(generation),
-        Value::Number(base),
+        number(decision.generation.0)?,
+        number(decision.base.0)?,
         Value::Text(&base_hash),
     ];
     let Some(extended) = sql.row(extend, &values).await? else {
@@ -309,10 +300,7 @@ async fn not_extended(
     };
     let find = "SELECT hash, body FROM decision WHERE pipeline = $1 AND epoch = $2";
     let found = sql
-        .row(
-            find,
-            &[pipeline.into(), Value::Number(signed(decision.epoch.0)?)],
-        )
+        .row(find, &[pipeline.into(), number(decision.epoch.0)?])
         .await?;
     if let Some(row) = &found {
         let (_, hash) = rows::body::<Decision>(row, "checkpoint")?;
@@ -416,7 +404,7 @@ pub(crate) async fn attempt(
     let body = to_json(attempt, "attempt")?;
     let values = [
         pipeline.into(),
-        Value::Number(signed(generation.0)?),
+        number(generation.0)?,
         Value::Text(label.as_str()),
         Value::Bytes(&body),
     ];
@@ -428,12 +416,8 @@ pub(crate) async fn attempt(
             ")"
         );
         let aborted: Vec<&Label> = aborted.iter().collect();
-        sql.rows_over(
-            delete,
-            &aborted,
-            &[pipeline.into(), Value::Number(signed(generation.0)?)],
-        )
-        .await?;
+        sql.rows_over(delete, &aborted, &[pipeline.into(), number(generation.0)?])
+            .await?;
     }
     Ok(())
 }
@@ -497,11 +481,8 @@ pub(crate) async fn discharge(
         .into());
     }
     let delete = "DELETE FROM generation WHERE pipeline = $1 AND generation = $2";
-    sql.run(
-        delete,
-        &[pipeline.into(), Value::Number(signed(owed_by.0)?)],
-    )
-    .await?;
+    sql.run(delete, &[pipeline.into(), number(owed_by.0)?])
+        .await?;
     Ok(())
 }
 
@@ -585,10 +566,7 @@ pub(crate) async fn catch_up(
          JOIN generation g ON g.pipeline = p.pipeline AND g.generation = p.generation WHERE \
                   p.pipeline = $1 AND p.generation < $2";
     let mut caught_up = false;
-    while let Some(row) = sql
-        .row(behind, &[pipeline.into(), Value::Number(signed(to.0)?)])
-        .await?
-    {
+    while let Some(row) = sql.row(behind, &[pipeline.into(), number(to.0)?]).await? {
         let (manifest, _) = rows::body::<Manifest>(&row, "manifest")?;
         raise(
             sql,
@@ -636,13 +614,9 @@ pub(crate) async fn fenced(
 ) -> Result<PipelineRow, LedgerError> {
     match pipeline_row(sql, pipeline).await? {
         Some(known) if known.generation == ours => Ok(known),
-        Some(known) => Err(LedgerError::Fenced {
+        other => Err(LedgerError::Fenced {
             ours,
-            found: known.generation,
-        }),
-        None => Err(LedgerError::Fenced {
-            ours,
-            found: Generation(0),
+            found: other.map_or(Generation(0), |known| known.generation),
         }),
     }
 }
@@ -731,11 +705,7 @@ async fn name_handles(
         "WHERE TRUE ON CONFLICT DO NOTHING RETURNING label"
     );
     let new = sql
-        .rows_over(
-            insert,
-            labels,
-            &[pipeline.into(), Value::Number(signed(epoch.0)?)],
-        )
+        .rows_over(insert, labels, &[pipeline.into(), number(epoch.0)?])
         .await?;
     let new: BTreeSet<&str> = new
         .iter()
@@ -838,7 +808,7 @@ impl CommittedOnce<'_> {
     ) -> Result<Self, LedgerError> {
         let select = "SELECT hash, body FROM decision WHERE pipeline = $1 AND epoch = $2";
         let row = sql
-            .row(select, &[pipeline.into(), Value::Number(signed(epoch.0)?)])
+            .row(select, &[pipeline.into(), number(epoch.0)?])
             .await?;
         let decision = row
             .map(|row| rows::body::<Decision>(&row, "checkpoint"))
@@ -863,7 +833,7 @@ async fn is_pruned(
     let select = "SELECT 1 FROM pipeline WHERE pipeline = $1 AND $2 >= 1 AND $2 <= head_epoch
              AND NOT EXISTS (SELECT 1 FROM decision WHERE pipeline = $1 AND epoch = $2)";
     Ok(sql
-        .row(select, &[pipeline.into(), Value::Number(signed(epoch.0)?)])
+        .row(select, &[pipeline.into(), number(epoch.0)?])
         .await?
         .is_some())
 }
@@ -876,9 +846,8 @@ async fn prune(sql: &mut impl Sql, pipeline: &PipelineId, head: Epoch) -> Result
                   snapshot = TRUE)
              AND NOT EXISTS (SELECT 1 FROM unconfirmed u WHERE u.pipeline = decision.pipeline AND \
                   u.epoch = decision.epoch)";
-    let newest_gone = signed(head.0.saturating_sub(DECISIONS_KEPT))?;
-    sql.run(delete, &[pipeline.into(), Value::Number(newest_gone)])
-        .await?;
+    let newest_gone = number(head.0.saturating_sub(DECISIONS_KEPT))?;
+    sql.run(delete, &[pipeline.into(), newest_gone]).await?;
     Ok(())
 }
 

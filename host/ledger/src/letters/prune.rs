@@ -7,7 +7,7 @@ use serde_json::json;
 use weir_protocol::{Manifest, PipelineId};
 
 use super::stored::split_and_record;
-use crate::sql::{Columns, OverLabels, Sql, Value, over_rows, signed};
+use crate::sql::{Columns, OverLabels, Sql, Value, number, over_rows};
 use crate::{LedgerError, rows};
 
 /// The most rows that one checkpoint deletes, because it waits for the deletion.
@@ -51,7 +51,7 @@ pub(crate) async fn prune<S: Sql>(sql: &mut S, pipeline: &PipelineId) -> Result<
     let values = [
         Value::Text(&sink_rows),
         pipeline.into(),
-        Value::Number(signed(sinks.len() as u64)?),
+        number(sinks.len() as u64)?,
         Value::Number(ROWS_AT_ONCE),
     ];
     let closed = sql.rows(S::dialect(SELECT), &values).await?;
@@ -80,8 +80,8 @@ pub(crate) async fn prune<S: Sql>(sql: &mut S, pipeline: &PipelineId) -> Result<
         let values = [
             pipeline.into(),
             Value::Text(split),
-            Value::Number(signed(first)?),
-            Value::Number(signed(last)?),
+            number(first)?,
+            number(last)?,
         ];
         sql.run(WIDEN_RANGE, &values).await?;
     }

@@ -8,7 +8,7 @@ use weir_protocol::{Decision, Epoch, Seek, SplitId};
 
 use super::stored::split_and_record;
 use crate::LedgerError;
-use crate::sql::{Columns, OverLabels, Sql, Value, over_rows, signed};
+use crate::sql::{Columns, OverLabels, Sql, Value, number, over_rows};
 
 /// `$1` lists rows with a dead letter's name, its sink, its new state and its number of rewinds.
 const SET_STATES: OverLabels = over_rows!(
@@ -25,8 +25,8 @@ pub(super) async fn to_epoch(
 ) -> Result<(), LedgerError> {
     let values = [
         (&decision.pipeline).into(),
-        Value::Number(signed(to.0)?),
-        Value::Number(signed(decision.epoch.0)?),
+        number(to.0)?,
+        number(decision.epoch.0)?,
     ];
     // This rewind undoes a later one, whose records the pipeline may not have read again yet.
     let doubt = "UPDATE dead_letter SET state = 'maybe-rewound', rewound_at = $3
@@ -84,7 +84,7 @@ pub(super) async fn to_records<S: Sql>(
     let values = [
         Value::Text(&changes),
         (&decision.pipeline).into(),
-        Value::Number(signed(decision.epoch.0)?),
+        number(decision.epoch.0)?,
     ];
     sql.run(S::dialect(SET_STATES), &values).await?;
     if goes_back {

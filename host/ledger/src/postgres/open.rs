@@ -84,7 +84,7 @@ pub(super) fn refusal(url: &PostgresUrl, contents: Contents) -> LedgerError {
     cannot_open(url, message)
 }
 
-fn cannot_open(url: &PostgresUrl, message: String) -> LedgerError {
+pub(super) fn cannot_open(url: &PostgresUrl, message: String) -> LedgerError {
     LedgerError::CannotOpen {
         url: url.to_string(),
         message,

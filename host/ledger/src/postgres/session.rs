@@ -23,6 +23,7 @@ use tokio::time::timeout;
 use weir_protocol::{LedgerId, PipelineId};
 
 use super::credentials::is_tls_failure;
+use super::open::cannot_open;
 use super::url::PostgresUrl;
 use crate::LedgerError;
 use crate::reached::Memory;
@@ -201,10 +202,7 @@ pub(super) async fn connect(
             "it is served by PostgreSQL {version}, or by something else that speaks its protocol; \
              PostgreSQL {OLDEST_SERVER} or newer is needed"
         );
-        return Err(LedgerError::CannotOpen {
-            url: url.to_string(),
-            message,
-        });
+        return Err(cannot_open(url, message));
     }
     let answer = if purpose == Purpose::Beat {
         BEAT_TIMEOUT
@@ -279,10 +277,7 @@ impl Connection {
                     "{name} is {found} on this connection, but Weir set it to {wanted}: a \
                      connection pooler drops settings. Connect directly to the server"
                 );
-                return Err(LedgerError::CannotOpen {
-                    url: self.url.to_string(),
-                    message,
-                });
+                return Err(cannot_open(&self.url, message));
             }
         }
         Ok(())
@@ -307,10 +302,7 @@ impl Connection {
                 "the server does not sync commits: fsync is {fsync}, synchronous_commit is \
                  {synced}"
             );
-            return Err(LedgerError::CannotOpen {
-                url: self.url.to_string(),
-                message,
-            });
+            return Err(cannot_open(&self.url, message));
         }
         Ok(())
     }
@@ -388,10 +380,7 @@ pub(super) fn answered<T>(
 /// (<https://www.postgresql.org/docs/current/errcodes-appendix.html>). Nothing was written, so the
 /// caller may retry unless an operator has to act first.
 pub(super) fn explain(url: &PostgresUrl, error: &sqlx::Error) -> LedgerError {
-    let cannot_open = |message: String| LedgerError::CannotOpen {
-        url: url.to_string(),
-        message,
-    };
+    let cannot_open = |message| cannot_open(url, message);
     let Some(database) = error.as_database_error() else {
         return match error {
             sqlx::Error::Configuration(_) => cannot_open(error.to_string()),

@@ -9,7 +9,7 @@ use super::{Entry, Queue, Queues, Taken};
 use crate::LedgerError;
 use crate::database::{Database, Work};
 use crate::letters::stored::close;
-use crate::sql::{Columns, Sql, Value, signed};
+use crate::sql::{Columns, Sql, Value, number};
 use crate::step::Step;
 
 #[async_trait]
@@ -146,8 +146,4 @@ fn queue(row: &impl Columns) -> Result<Queue, LedgerError> {
         waiting: row.unsigned("delivered")?..row.unsigned("records")?,
         calls: row.unsigned("calls")?,
     })
-}
-
-fn number(number: u64) -> Result<Value<'static>, LedgerError> {
-    signed(number).map(Value::Number)
 }

@@ -15,7 +15,7 @@ pub(super) async fn request(conn: &mut SqliteConnection) -> Result<(), LedgerErr
         .execute(conn)
         .await
         .map(drop)
-        .map_err(|error| before_commit(&error))
+        .map_err(before_commit)
 }
 
 /// A failure, such as a full disk, must not keep a host from committing.
@@ -27,11 +27,10 @@ pub(super) async fn if_requested(writes: &Slot, reads: &Slot) {
 
 async fn erase(writes: &Slot, reads: &Slot) -> Result<(), LedgerError> {
     let mut session = writes.connection().await?;
-    let failed = |error| before_commit(&error);
     if query("SELECT 1 FROM sqlite_schema WHERE name = 'padding'")
         .fetch_optional(session.conn())
         .await
-        .map_err(failed)?
+        .map_err(before_commit)?
         .is_some()
     {
         // While this reader lasts, no checkpoint can show the shorter file.
@@ -39,22 +38,22 @@ async fn erase(writes: &Slot, reads: &Slot) -> Result<(), LedgerError> {
         let pages: i64 = query_scalar("SELECT page_count FROM pragma_page_count")
             .fetch_one(reader.conn())
             .await
-            .map_err(failed)?;
+            .map_err(before_commit)?;
         query("VACUUM")
             .execute(session.conn())
             .await
-            .map_err(failed)?;
+            .map_err(before_commit)?;
         let pad = "INSERT INTO padding SELECT zeroblob(($1 - page_count + 2) * page_size) FROM \
                    pragma_page_count, pragma_page_size";
         query(pad)
             .bind(pages)
             .execute(session.conn())
             .await
-            .map_err(failed)?;
+            .map_err(before_commit)?;
         query("DROP TABLE padding")
             .execute(session.conn())
             .await
-            .map_err(failed)?;
+            .map_err(before_commit)?;
         reader.rollback().await?;
         checkpoint(session.conn()).await?;
     }

@@ -107,12 +107,10 @@ pub(super) async fn prepare(path: &Path, create: bool) -> Result<bool, LedgerErr
     let deadline = Instant::now() + BUSY_TIMEOUT;
     loop {
         match try_prepare(path).await {
-            Err(error)
-                if result_code(&error.0) == Some(SQLITE_BUSY) && Instant::now() < deadline =>
-            {
+            Err(error) if result_code(&error) == Some(SQLITE_BUSY) && Instant::now() < deadline => {
                 tokio::time::sleep(MIGRATE_RETRY).await
             }
-            Err(error) => return Err(error.into_ledger_error(path)),
+            Err(error) => return Err(explain(path, &error)),
             Ok(prepared) => return prepared.map(|()| created),
         }
     }
@@ -129,8 +127,8 @@ async fn create_new(path: &Path) -> Result<bool, LedgerError> {
     let made = path.with_file_name(format!(".{name}.{}.new", HEXLOWER.encode(&random)));
     let written = write_new(&made, LedgerId::from_random(random))
         .await
-        .map_err(|error| error.into_ledger_error(path))
-        .and_then(|done| done);
+        .map_err(|error| explain(path, &error))
+        .flatten();
     let named = written.and_then(|()| match fs::hard_link(&made, path) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
@@ -152,7 +150,7 @@ async fn create_new(path: &Path) -> Result<bool, LedgerError> {
 
 /// Checkpoints and syncs the log before the file gets its name. Closing the connection also
 /// checkpoints, but hides failures such as a full disk.
-async fn write_new(path: &Path, id: LedgerId) -> Result<Result<(), LedgerError>, SqlError> {
+async fn write_new(path: &Path, id: LedgerId) -> Result<Result<(), LedgerError>, sqlx::Error> {
     // SQLite gives its log files the mode of the database file.
     crate::private_file()
         .create(true)
@@ -169,31 +167,19 @@ async fn write_new(path: &Path, id: LedgerId) -> Result<Result<(), LedgerError>,
     Ok(written)
 }
 
-/// An SQLite error that will be reported with the ledger's path.
-struct SqlError(sqlx::Error);
-
-impl From<sqlx::Error> for SqlError {
-    fn from(error: sqlx::Error) -> Self {
-        Self(error)
-    }
+/// Reports an error of SQLite with the ledger's path.
+fn explain(path: &Path, error: &sqlx::Error) -> LedgerError {
+    let words = match result_code(error) {
+        Some(SQLITE_NOTADB) => NOT_A_DATABASE.to_owned(),
+        Some(SQLITE_READONLY) => "this user may not write it".to_owned(),
+        Some(SQLITE_CANTOPEN) => format!("this user may not open it or write its folder ({error})"),
+        Some(SQLITE_BUSY) => "another process keeps it locked".to_owned(),
+        _ => error.to_string(),
+    };
+    cannot_open(path, words)
 }
 
-impl SqlError {
-    fn into_ledger_error(self, path: &Path) -> LedgerError {
-        let words = match result_code(&self.0) {
-            Some(SQLITE_NOTADB) => NOT_A_DATABASE.to_owned(),
-            Some(SQLITE_READONLY) => "this user may not write it".to_owned(),
-            Some(SQLITE_CANTOPEN) => {
-                format!("this user may not open it or write its folder ({})", self.0)
-            }
-            Some(SQLITE_BUSY) => "another process keeps it locked".to_owned(),
-            _ => self.0.to_string(),
-        };
-        cannot_open(path, words)
-    }
-}
-
-async fn try_prepare(path: &Path) -> Result<Result<(), LedgerError>, SqlError> {
+async fn try_prepare(path: &Path) -> Result<Result<(), LedgerError>, sqlx::Error> {
     let mut conn = options(path).connect().await?;
     let prepared = match contents(&mut conn).await? {
         Contents::OlderLedger => write_schema(&mut conn, path, None).await?,
@@ -247,7 +233,7 @@ async fn write_schema(
     conn: &mut SqliteConnection,
     path: &Path,
     new: Option<LedgerId>,
-) -> Result<Result<(), LedgerError>, SqlError> {
+) -> Result<Result<(), LedgerError>, sqlx::Error> {
     query("PRAGMA journal_mode = WAL")
         .execute(&mut *conn)
         .await?;
@@ -265,7 +251,7 @@ async fn write_schema(
     match MIGRATIONS.run_direct(None, &mut *tx, false).await {
         Ok(()) => {}
         Err(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) => {
-            return Err(error.into());
+            return Err(error);
         }
         Err(error) => return Ok(Err(cannot_open(path, error.to_string()))),
     }

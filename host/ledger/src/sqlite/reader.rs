@@ -125,7 +125,7 @@ async fn read_once<I, T>(
     let told = |error: sqlx::Error| match result_code(&error) {
         Some(SQLITE_NOTADB) => cannot_open(path, NOT_A_DATABASE.to_owned()),
         Some(SQLITE_CANTOPEN) => cannot_open(path, error.to_string()),
-        _ => before_commit(&error),
+        _ => before_commit(error),
     };
     let mut conn = options(path)
         .read_only(true)

@@ -145,7 +145,7 @@ impl Slot {
                 self.write_queue.in_turn(take_lock).await
             }
         };
-        begun.map_err(|error| before_commit(&error))?;
+        begun.map_err(before_commit)?;
         Ok(session)
     }
 }
@@ -166,7 +166,7 @@ impl Transactional for SqliteConnection {
             .execute(self)
             .await
             .map(|_| true)
-            .map_err(|error| before_commit(&error))
+            .map_err(before_commit)
     }
 }
 
@@ -192,10 +192,7 @@ async fn connect(path: &Path, purpose: Purpose) -> Result<SqliteConnection, Ledg
             .pragma("wal_autocheckpoint", "0"),
         Purpose::Read => options(path).pragma("query_only", "ON"),
     };
-    let mut conn = options
-        .connect()
-        .await
-        .map_err(|error| before_commit(&error))?;
+    let mut conn = options.connect().await.map_err(before_commit)?;
     if purpose == Purpose::Decide {
         let wrong = |what: String| LedgerError::CannotOpen {
             url: path.display().to_string(),
@@ -204,7 +201,7 @@ async fn connect(path: &Path, purpose: Purpose) -> Result<SqliteConnection, Ledg
         let mode: String = query_scalar("PRAGMA journal_mode")
             .fetch_one(&mut conn)
             .await
-            .map_err(|error| before_commit(&error))?;
+            .map_err(before_commit)?;
         if mode != "wal" {
             return Err(wrong(format!(
                 "its journal mode is {mode} and not wal; another program has changed it"
@@ -213,7 +210,7 @@ async fn connect(path: &Path, purpose: Purpose) -> Result<SqliteConnection, Ledg
         let synchronous: i64 = query_scalar("PRAGMA synchronous")
             .fetch_one(&mut conn)
             .await
-            .map_err(|error| before_commit(&error))?;
+            .map_err(before_commit)?;
         if synchronous != SYNCHRONOUS_FULL {
             return Err(wrong(format!(
                 "SQLite does not sync commits: PRAGMA synchronous is {synchronous}"
@@ -238,10 +235,7 @@ pub(super) async fn checkpoint(conn: &mut SqliteConnection) -> Result<(), Ledger
             .fetch_one(&mut *conn)
             .await
             .map_err(failed)?;
-        let number = |at: usize| {
-            row.try_get::<i64, _>(at)
-                .map_err(|error| before_commit(&error))
-        };
+        let number = |at: usize| row.try_get::<i64, _>(at).map_err(before_commit);
         let busy = number(0)?;
         let logged = number(1)?;
         let moved = number(2)?;
@@ -277,9 +271,9 @@ pub(super) const SQLITE_NOTADB: i32 = 26;
 
 /// Classifies an error before the commit. Nothing was written, so the caller may retry unless the
 /// file is damaged.
-pub(super) fn before_commit(error: &sqlx::Error) -> LedgerError {
+pub(super) fn before_commit(error: sqlx::Error) -> LedgerError {
     let message = error.to_string();
-    match result_code(error) {
+    match result_code(&error) {
         // The file was writable when it was opened. Either that has changed, or its header is
         // damaged.
         Some(SQLITE_READONLY) => LedgerError::corrupt(format!(
@@ -315,7 +309,7 @@ impl Sql for SqliteConnection {
         Ok(bound(sql, values)
             .execute(self)
             .await
-            .map_err(|error| before_commit(&error))?
+            .map_err(before_commit)?
             .rows_affected())
     }
 
@@ -327,7 +321,7 @@ impl Sql for SqliteConnection {
         bound(sql, values)
             .fetch_all(self)
             .await
-            .map_err(|error| before_commit(&error))
+            .map_err(before_commit)
     }
 
     fn dialect(sql: OverLabels) -> &'static str {
