@@ -49,6 +49,20 @@ pub use target::TextRow;
 
 pub(crate) use timer::Timer;
 
+/// The types of the optional exports of `weir:table`. The files of those exports find each function
+/// by name, so that an error can say which one is missing.
+#[allow(unsafe_code, missing_docs, unreachable_pub, reason = "generated")]
+mod generated {
+    wasmtime::component::bindgen!({
+        path: "../../wit/table/since-v0.2.0",
+        interfaces: "
+            export weir:table/copy@0.2.0;
+            export weir:table/look@0.2.0;
+            export weir:table/target@0.2.0;
+        ",
+    });
+}
+
 /// A plugin's description, before validation.
 pub(crate) struct RawDescription {
     pub(crate) name: String,

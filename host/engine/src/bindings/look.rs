@@ -1,25 +1,13 @@
 //! The optional export `weir:table/look`.
 
 use wasmtime::Store;
-use wasmtime::component::{ComponentType, Instance, Lift, TypedFunc};
+use wasmtime::component::{Instance, TypedFunc};
 use weir_records::schema::Fit;
 
+use super::generated::exports::weir::table::look::Fit as Looked;
 use super::{Answer, function};
 use crate::store::State;
 use crate::version::LOOK;
-
-#[derive(Clone, Copy, ComponentType, Lift)]
-#[component(enum)]
-#[repr(u8)]
-#[allow(dead_code, reason = "wasmtime makes the values from their numbers")]
-enum Looked {
-    #[component(name = "fits")]
-    Fits,
-    #[component(name = "changes")]
-    Changes,
-    #[component(name = "stops")]
-    Stops,
-}
 
 #[derive(Clone, Copy)]
 pub(crate) struct Look(TypedFunc<(), (Looked,)>);

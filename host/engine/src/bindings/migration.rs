@@ -1,101 +1,26 @@
 //! The optional export `weir:table/copy`.
 
 use wasmtime::Store;
-use wasmtime::component::{ComponentType, Instance, Lift, Lower, TypedFunc};
+use wasmtime::component::{Instance, TypedFunc};
 use weir_contract::stored::{StoredColumn, StoredTable};
 use weir_records::migration::{Applied, Outcome, Request};
 use weir_records::secrets::hide;
 use weir_records::text::clean_line;
 
+use super::generated::exports::weir::table::copy as wit;
 use super::{Answer, ErrorKind, RawError, function};
 use crate::limits::{MAX_MESSAGE_BYTES, MAX_TABLE_COLUMNS};
 use crate::store::State;
 use crate::version::MIGRATION;
 
-type Pairs = Vec<(String, String)>;
-type Fallible<T> = (Result<T, Failure>,);
-
-#[derive(ComponentType, Lower)]
-#[component(record)]
-struct RawRequest {
-    number: u32,
-    defaults: Pairs,
-    #[component(name = "removed-earlier")]
-    removed_earlier: Vec<String>,
-    #[component(name = "may-stop")]
-    may_stop: bool,
-    renamed: Pairs,
-    dropped: Vec<String>,
-    kept: Vec<String>,
-    #[component(name = "columns-at-stop")]
-    columns_at_stop: Pairs,
-    truncates: bool,
-}
-
-#[derive(ComponentType, Lift)]
-#[component(record)]
-struct RawApplied {
-    #[component(name = "has-changed-table")]
-    has_changed_table: bool,
-    renamed: Pairs,
-    replaced: Vec<String>,
-    converted: Vec<String>,
-    doubts: Pairs,
-}
-
-#[derive(ComponentType, Lift)]
-#[component(record)]
-struct RawStop {
-    message: String,
-    columns: Pairs,
-}
-
-#[derive(ComponentType, Lift)]
-#[component(variant)]
-enum RawOutcome {
-    #[component(name = "applied")]
-    Applied(RawApplied),
-    #[component(name = "stop")]
-    Stop(RawStop),
-}
-
-#[derive(ComponentType, Lift)]
-#[component(record)]
-struct Failure {
-    message: String,
-    #[component(name = "is-temporary")]
-    is_temporary: bool,
-}
-
-#[derive(ComponentType, Lift)]
-#[component(record)]
-struct RawColumn {
-    name: String,
-    #[component(name = "sql-type")]
-    sql: String,
-    kind: String,
-    decimals: Option<u8>,
-    zone: Option<String>,
-}
-
-#[derive(ComponentType, Lift)]
-#[component(record)]
-struct RawTable {
-    name: String,
-    columns: Vec<RawColumn>,
-    key: Vec<String>,
-    #[component(name = "now-ms")]
-    now_ms: Option<i64>,
-    #[component(name = "is-replica")]
-    is_replica: bool,
-}
+type Fallible<T> = (Result<T, wit::Failure>,);
 
 #[derive(Clone, Copy)]
 pub(crate) struct Migrations {
-    stored: TypedFunc<(), Fallible<RawTable>>,
+    stored: TypedFunc<(), Fallible<wit::StoredTable>>,
     read_page: TypedFunc<(Vec<String>, u32), Fallible<Vec<u8>>>,
     keeps_copy: TypedFunc<(), (bool,)>,
-    migrate: TypedFunc<(RawRequest,), Fallible<RawOutcome>>,
+    migrate: TypedFunc<(wit::Request,), Fallible<wit::Outcome>>,
     move_aside: TypedFunc<(String,), Fallible<Option<String>>>,
 }
 
@@ -125,14 +50,14 @@ impl Migrations {
     }
 
     pub(crate) async fn stored(self, store: &mut Store<State>) -> Answer<StoredTable> {
-        let column = |raw: RawColumn| StoredColumn {
+        let column = |raw: wit::StoredColumn| StoredColumn {
             name: raw.name,
-            sql: shown(&raw.sql),
+            sql: shown(&raw.sql_type),
             kind: raw.kind.parse().ok(),
             decimals: raw.decimals,
             zone: raw.zone,
         };
-        let table = |raw: RawTable| StoredTable {
+        let table = |raw: wit::StoredTable| StoredTable {
             name: shown(&raw.name),
             columns: bounded(raw.columns).into_iter().map(column).collect(),
             key: bounded(raw.key),
@@ -166,7 +91,7 @@ impl Migrations {
         store: &mut Store<State>,
         request: Request,
     ) -> Answer<Outcome> {
-        let request = RawRequest {
+        let request = wit::Request {
             number: request.number,
             defaults: request.defaults,
             removed_earlier: request.removed_earlier,
@@ -193,10 +118,10 @@ impl Migrations {
     }
 }
 
-fn outcome(raw: RawOutcome) -> Outcome {
+fn outcome(raw: wit::Outcome) -> Outcome {
     checked(match raw {
-        RawOutcome::Stop(RawStop { message, columns }) => Outcome::Stop { message, columns },
-        RawOutcome::Applied(raw) => Outcome::Applied(Applied {
+        wit::Outcome::Stop(wit::Stop { message, columns }) => Outcome::Stop { message, columns },
+        wit::Outcome::Applied(raw) => Outcome::Applied(Applied {
             has_changed_table: raw.has_changed_table,
             renamed: bounded(raw.renamed),
             replaced: bounded(raw.replaced),
@@ -222,7 +147,7 @@ pub(super) fn checked(outcome: Outcome) -> Outcome {
     }
 }
 
-fn error(failure: Failure) -> RawError {
+fn error(failure: wit::Failure) -> RawError {
     let kind = if failure.is_temporary {
         ErrorKind::Unavailable
     } else {

@@ -9,11 +9,13 @@ use weir_records::Rejection;
 use weir_records::sink::checked_rejections;
 use weir_rows::{ColumnType, Rows, Scalar, TableChange, TableDefinition};
 
+use super::generated::exports::weir::table::target::{
+    Change, DataType, Rows as LoweredRows, Table,
+};
 use super::sink::wit;
 use super::{Answer, RawError, function};
 use crate::store::State;
 use crate::version::TABLE_TARGET;
-use types::{Change, DataType, LoweredRows, Table};
 
 /// A row as a sink reads it back: the target's own text for each value, or `None` for NULL.
 pub type TextRow = Vec<Option<String>>;

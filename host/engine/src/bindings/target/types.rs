@@ -1,157 +1,19 @@
-//! The types of `weir:table/target`, and their conversions to and from those of the table layer.
+//! Converts the types of `weir:table/target` to and from those of the table layer.
 
 use std::collections::BTreeSet;
 
-use wasmtime::component::{ComponentType, Lift, Lower};
 use weir_records::schema::Clock;
 use weir_rows::{ColumnType, Rows, Scalar, TableChange, TableColumn, TableDefinition};
 
+use crate::bindings::generated::exports::weir::table::target::{
+    Action, Change, Column, DataType, Fill, Kind, Rows as LoweredRows, Table, Values,
+};
 use crate::limits::{MAX_TABLE_COLUMNS, MAX_TARGET_BYTES};
 
 /// The most decimals of a second that a time can have.
 const MAX_TIME_SCALE: u32 = 6;
 /// The most digits of a decimal, which is also PostgreSQL's limit.
 const MAX_DECIMAL_SIZE: u32 = 1000;
-
-#[derive(Clone, Copy, ComponentType, Lift, Lower)]
-#[component(enum)]
-#[repr(u8)]
-pub(super) enum Kind {
-    #[component(name = "other")]
-    Other,
-    #[component(name = "boolean")]
-    Boolean,
-    #[component(name = "signed")]
-    Signed,
-    #[component(name = "unsigned")]
-    Unsigned,
-    #[component(name = "decimal")]
-    Decimal,
-    #[component(name = "float")]
-    Float,
-    #[component(name = "double")]
-    Double,
-    #[component(name = "text")]
-    Text,
-    #[component(name = "bytes")]
-    Bytes,
-    #[component(name = "uuid")]
-    Uuid,
-    #[component(name = "json")]
-    Json,
-    #[component(name = "date")]
-    Date,
-    #[component(name = "time")]
-    Time,
-    #[component(name = "local-timestamp")]
-    LocalTimestamp,
-    #[component(name = "timestamp")]
-    Timestamp,
-}
-
-#[derive(ComponentType, Lift, Lower)]
-#[component(record)]
-pub(super) struct DataType {
-    kind: Kind,
-    size: u32,
-    scale: u32,
-}
-
-#[derive(Clone, Copy, ComponentType, Lift, Lower)]
-#[component(enum)]
-#[repr(u8)]
-pub(super) enum Fill {
-    #[component(name = "null")]
-    Null,
-    #[component(name = "default")]
-    Default,
-    #[component(name = "sequence")]
-    Sequence,
-    #[component(name = "generated")]
-    Generated,
-}
-
-#[derive(ComponentType, Lift, Lower)]
-#[component(record)]
-pub(super) struct Column {
-    name: String,
-    #[component(name = "sql-type")]
-    sql_type: String,
-    #[component(name = "data-type")]
-    data_type: DataType,
-    #[component(name = "not-null")]
-    not_null: bool,
-    fill: Fill,
-}
-
-#[derive(ComponentType, Lift)]
-#[component(record)]
-pub(super) struct Table {
-    name: String,
-    columns: Vec<Column>,
-    key: Vec<String>,
-    #[component(name = "time-zone")]
-    time_zone: String,
-    #[component(name = "max-name-bytes")]
-    max_name_bytes: u32,
-    upserts: bool,
-    #[component(name = "takes-json")]
-    takes_json: bool,
-}
-
-#[derive(Clone, Copy, ComponentType, Lift, Lower)]
-#[component(enum)]
-#[repr(u8)]
-pub(super) enum Action {
-    #[component(name = "create")]
-    Create,
-    #[component(name = "add-column")]
-    AddColumn,
-    #[component(name = "change-type")]
-    ChangeType,
-    #[component(name = "allow-null")]
-    AllowNull,
-    #[component(name = "rename-column")]
-    RenameColumn,
-    #[component(name = "move-aside")]
-    MoveAside,
-    #[component(name = "truncate")]
-    Truncate,
-}
-
-#[derive(ComponentType, Lower)]
-#[component(record)]
-pub(super) struct Change {
-    action: Action,
-    columns: Vec<Column>,
-    key: Vec<String>,
-    #[component(name = "new-name")]
-    new_name: String,
-    default: Option<String>,
-    #[component(name = "standard-sql")]
-    standard_sql: String,
-}
-
-#[derive(ComponentType, Lower)]
-#[component(record)]
-pub(super) struct Values {
-    column: Column,
-    validity: Vec<u8>,
-    offsets: Vec<u32>,
-    data: Vec<u8>,
-}
-
-#[derive(ComponentType, Lower)]
-#[component(record)]
-pub(super) struct LoweredRows {
-    count: u32,
-    columns: Vec<Values>,
-    json: Vec<u8>,
-    key: Vec<String>,
-    version: Option<String>,
-    updated: Vec<String>,
-    deletes: Vec<u8>,
-}
 
 impl DataType {
     /// Returns the type of a column that the target calls `sql`. The error says what is wrong.
