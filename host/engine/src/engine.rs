@@ -6,13 +6,14 @@ use std::sync::Arc;
 use weir_protocol::Code;
 use weir_records::codes;
 
-use wasmtime::component::{Component, Linker};
+use wasmtime::component::{Component, HasSelf, Linker};
 
 use crate::bindings::Maker;
 use crate::cache::Cache;
 use crate::component::{self, Inspection, Location};
 use crate::error::EngineError;
-use crate::imports::{file, http, sqlite_lock, tcp, tls};
+use crate::imports::generated::OwnImports;
+use crate::imports::{file, http, single_files, sqlite_lock, tcp, tls};
 use crate::kind::{AnyPlugin, Kind};
 use crate::limits::{EPOCH_TICK, GUARD_BYTES, SPARE_ADDRESS_BYTES, address_space_limit};
 use crate::names::stem_of;
@@ -347,14 +348,16 @@ pub(crate) fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>>
     let mut linker = Linker::new(wasm);
     wasmtime_wasi::p2::add_to_linker_async(&mut linker)?;
     wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut linker)?;
+    OwnImports::add_to_linker::<_, HasSelf<_>>(&mut linker, |state| state)?;
+    tls::add_to_linker(&mut linker)?;
+    // The rest replaces functions of wasmtime's.
+    linker.allow_shadowing(true);
     file::add_to_linker(&mut linker)?;
     http::add_to_linker(&mut linker)?;
-    crate::imports::single_files::add_to_linker(&mut linker)?;
-    crate::imports::schema::add_to_linker(&mut linker)?;
-    crate::imports::table::add_to_linker(&mut linker)?;
+    single_files::add_to_linker(&mut linker)?;
     sqlite_lock::add_to_linker(&mut linker)?;
     tcp::add_to_linker(&mut linker)?;
-    tls::add_to_linker(&mut linker)?;
+    linker.allow_shadowing(false);
     Ok(linker)
 }
 

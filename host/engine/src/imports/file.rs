@@ -25,16 +25,13 @@ pub(super) const INTERFACE: &str = "wasi:filesystem/types@0.2.12";
 
 /// Puts it into a linker that has wasmtime's already.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    linker.allow_shadowing(true);
     linker.instance(INTERFACE)?.func_wrap_async(
         "[method]descriptor.write",
         |store: StoreContextMut<'_, State>,
          (descriptor, bytes, offset): (Resource<Descriptor>, WasmList<u8>, u64)| {
             Box::new(async move { Ok((write(store, &descriptor, &bytes, offset).await?,)) })
         },
-    )?;
-    linker.allow_shadowing(false);
-    Ok(())
+    )
 }
 
 pub(super) async fn write(

@@ -2,7 +2,6 @@
 
 use std::sync::OnceLock;
 
-use wasmtime::component::{ComponentType, Lift, Linker, Lower};
 use weir_protocol::SplitId;
 use weir_records::secrets::hide;
 use weir_records::sink::MAX_REASON_BYTES;
@@ -11,6 +10,8 @@ use weir_records::sink::findings::{
 };
 use weir_records::text::clean_line;
 
+use super::generated::weir::table::earlier_runs;
+use super::generated::weir::table::refused_rows::{self, Fate, Row};
 use crate::store::State;
 
 pub(crate) const REFUSED_ROWS: &str = "weir:table/refused-rows@0.2.0";
@@ -33,64 +34,44 @@ impl EarlierRunSearch {
     }
 }
 
-#[derive(ComponentType, Lift)]
-#[component(record)]
-struct Row {
-    id: String,
-    reason: String,
-}
-
-#[derive(Clone, Copy, ComponentType, Lower)]
-#[component(enum)]
-#[repr(u8)]
-enum Fate {
-    #[component(name = "unsettled")]
-    Unsettled,
-    #[component(name = "stored")]
-    Stored,
-    #[component(name = "skipped")]
-    Skipped,
-}
-
-pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    let mut refused = linker.instance(REFUSED_ROWS)?;
-    refused.func_wrap("id-prefix", |_, (split,): (String,)| {
+impl refused_rows::Host for State {
+    fn id_prefix(&mut self, split: String) -> String {
         let split = SplitId::try_from(split).ok();
-        Ok((split.as_ref().map(id_prefix).unwrap_or_default(),))
-    })?;
-    refused.func_wrap(
-        "report",
-        |store, (count, place, rows): (u64, String, Vec<Row>)| {
-            let table = &store.data().schemas.table;
-            let (Some(inbox), Some(label)) = (&table.facts.refused_rows, &table.committing) else {
-                return Ok((Fate::Skipped,));
-            };
-            let reasons = rows.iter().take(MAX_REFUSED_ROWS);
-            let rows = RefusedRows {
-                count,
-                place: shown(&place),
-                reasons: reasons
-                    .map(|it| (shown(&it.id), shown(&it.reason)))
-                    .collect(),
-            };
-            Ok((match inbox.report(label, rows) {
-                None => Fate::Unsettled,
-                Some(RowsFate::Stored) => Fate::Stored,
-                Some(RowsFate::Skipped) => Fate::Skipped,
-            },))
-        },
-    )?;
-    let mut earlier = linker.instance(EARLIER_RUNS)?;
-    earlier.func_wrap("label-mark", |store, (): ()| {
-        let search = store.data().schemas.table.facts.earlier_run.as_ref();
-        Ok((search.map(|it| it.label_mark.clone()),))
-    })?;
-    earlier.func_wrap("report", |store, (sign, is_own): (String, bool)| {
-        if let Some(search) = &store.data().schemas.table.facts.earlier_run {
+        split.as_ref().map(id_prefix).unwrap_or_default()
+    }
+
+    fn report(&mut self, count: u64, place: String, rows: Vec<Row>) -> Fate {
+        let table = &self.schemas.table;
+        let (Some(inbox), Some(label)) = (&table.facts.refused_rows, &table.committing) else {
+            return Fate::Skipped;
+        };
+        let reasons = rows.iter().take(MAX_REFUSED_ROWS);
+        let rows = RefusedRows {
+            count,
+            place: shown(&place),
+            reasons: reasons
+                .map(|it| (shown(&it.id), shown(&it.reason)))
+                .collect(),
+        };
+        match inbox.report(label, rows) {
+            None => Fate::Unsettled,
+            Some(RowsFate::Stored) => Fate::Stored,
+            Some(RowsFate::Skipped) => Fate::Skipped,
+        }
+    }
+}
+
+impl earlier_runs::Host for State {
+    fn label_mark(&mut self) -> Option<String> {
+        let search = self.schemas.table.facts.earlier_run.as_ref();
+        search.map(|it| it.label_mark.clone())
+    }
+
+    fn report(&mut self, sign: String, is_own: bool) {
+        if let Some(search) = &self.schemas.table.facts.earlier_run {
             search.report(&sign, is_own);
         }
-        Ok(())
-    })
+    }
 }
 
 fn shown(text: &str) -> String {

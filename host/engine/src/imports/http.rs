@@ -52,11 +52,8 @@ const TYPES_INTERFACE: &str = "wasi:http/types@0.2.12";
 pub(crate) fn add_to_linker(
     linker: &mut wasmtime::component::Linker<crate::store::State>,
 ) -> wasmtime::Result<()> {
-    linker.allow_shadowing(true);
     unsent::add_to_linker(linker)?;
-    empty_writes::add_to_linker(linker)?;
-    linker.allow_shadowing(false);
-    Ok(())
+    empty_writes::add_to_linker(linker)
 }
 
 /// Says whether an instance still lives. It is closed before the instance is dropped, so that a

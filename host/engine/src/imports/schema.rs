@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use wasmtime::component::{ComponentType, Linker, Lower};
 use weir_records::Batch;
 use weir_records::schema::{self, Memo, Schema, Touched, Wanted};
 use weir_records::secrets::hide;
 use weir_records::text::clean;
 
+use super::generated::weir::schema::columns::{self, Column};
+use super::generated::weir::schema::fields;
 use crate::store::State;
 
 pub(crate) const INTERFACES: [&str; 2] = ["weir:schema/columns@0.1.0", "weir:schema/fields@0.1.0"];
@@ -58,18 +59,6 @@ impl Schemas {
     }
 }
 
-#[derive(ComponentType, Lower)]
-#[component(record)]
-struct Column {
-    name: String,
-    kind: String,
-    required: bool,
-    key: bool,
-    #[component(name = "has-default")]
-    has_default: bool,
-    metadata: bool,
-}
-
 impl From<&schema::Column> for Column {
     fn from(column: &schema::Column) -> Self {
         let schema::Column {
@@ -91,40 +80,35 @@ impl From<&schema::Column> for Column {
     }
 }
 
-pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    let [for_sinks, for_steps] = INTERFACES;
-    let mut columns = linker.instance(for_sinks)?;
-    columns.func_wrap("ask", |mut store, (keys,): (bool,)| {
-        let own = &mut store.data_mut().schemas;
+impl columns::Host for State {
+    fn ask(&mut self, keys: bool) -> bool {
+        let own = &mut self.schemas;
         own.wanted = own
             .wanted
             .max(if keys { Wanted::Keys } else { Wanted::Columns });
-        Ok((own.are_offered,))
-    })?;
-    columns.func_wrap("ids", |mut store, (): ()| {
-        let own = &mut store.data_mut().schemas;
-        let ids = (0..own.in_hand.len()).map(|index| own.visible(index).map_or(0, |it| it.id()));
-        Ok((Vec::from_iter(ids),))
-    })?;
-    columns.func_wrap("get", |mut store, (index,): (u32,)| {
-        let schema = store.data_mut().schemas.visible(index as usize);
-        let schema = schema.as_deref();
-        Ok((Vec::from_iter(
-            schema
-                .into_iter()
-                .flat_map(Schema::columns)
-                .map(Column::from),
-        ),))
-    })?;
-    columns.func_wrap("plan", |mut store, (statement,): (String,)| {
-        store.data_mut().schemas.plan(&statement);
-        Ok(())
-    })?;
-    linker.instance(for_steps)?.func_wrap(
-        "keep",
-        |mut store, (written, removed): (Vec<String>, Vec<String>)| {
-            store.data_mut().schemas.touched = Some(Touched { written, removed });
-            Ok(())
-        },
-    )
+        own.are_offered
+    }
+
+    fn ids(&mut self) -> Vec<u64> {
+        let own = &mut self.schemas;
+        (0..own.in_hand.len())
+            .map(|index| own.visible(index).map_or(0, |it| it.id()))
+            .collect()
+    }
+
+    fn get(&mut self, index: u32) -> Vec<Column> {
+        let schema = self.schemas.visible(index as usize);
+        let columns = schema.as_deref().into_iter().flat_map(Schema::columns);
+        columns.map(Column::from).collect()
+    }
+
+    fn plan(&mut self, statement: String) {
+        self.schemas.plan(&statement);
+    }
+}
+
+impl fields::Host for State {
+    fn keep(&mut self, written: Vec<String>, removed: Vec<String>) {
+        self.schemas.touched = Some(Touched { written, removed });
+    }
 }

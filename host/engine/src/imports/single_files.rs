@@ -24,7 +24,6 @@ type Opening = (
 );
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    linker.allow_shadowing(true);
     linker
         .instance(&INTERFACE.replace("/types", "/preopens"))?
         .func_wrap("get-directories", |mut store, (): ()| {
@@ -49,9 +48,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
         |mut store, opening: Opening| {
             Box::new(async move { Ok((open_at(store.data_mut(), opening).await?,)) })
         },
-    )?;
-    linker.allow_shadowing(false);
-    Ok(())
+    )
 }
 
 pub(super) async fn open_at(

@@ -72,7 +72,6 @@ impl Database {
 
 /// Puts both functions into a linker that has wasmtime's already.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    linker.allow_shadowing(true);
     let mut interface = linker.instance(INTERFACE)?;
     interface.func_wrap_async(
         "[method]descriptor.create-directory-at",
@@ -93,9 +92,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
                 )?,))
             })
         },
-    )?;
-    linker.allow_shadowing(false);
-    Ok(())
+    )
 }
 
 pub(super) async fn create_folder(state: &mut State, folder: Folder, path: String) -> FsResult<()> {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use wasmtime::component::{ComponentType, Linker, Lower};
 use weir_protocol::Label;
 use weir_records::schema::{Header, Schema, TableWishes, Wanted};
 use weir_records::secrets::{hide, hide_in_name};
@@ -12,8 +11,9 @@ use weir_records::sink::MAX_REASON_BYTES;
 use weir_records::sink::findings::RefusedRowsInbox;
 use weir_records::text::clean_line;
 
-use super::findings::{self, EarlierRunSearch};
-use super::versions::{self, VersionField};
+use super::findings::EarlierRunSearch;
+use super::generated::weir::table::{facts, rules};
+use super::versions::VersionField;
 use crate::limits::MAX_TARGET_BYTES;
 use crate::store::State;
 
@@ -79,97 +79,75 @@ impl Table {
     }
 }
 
-#[derive(ComponentType, Lower)]
-#[component(record)]
-struct Details {
-    key: Vec<String>,
-    bits: Vec<String>,
-    #[component(name = "only-nulls")]
-    only_nulls: Vec<String>,
+impl rules::Host for State {
+    fn has_first_rules(&mut self) -> bool {
+        self.schemas.table.has_first_rules
+    }
 }
 
-pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    add_facts(linker)?;
-    versions::add_to_linker(linker)?;
-    findings::add_to_linker(linker)?;
-    let mut rules = linker.instance(RULES)?;
-    rules.func_wrap("has-first-rules", |store, (): ()| {
-        Ok((store.data().schemas.table.has_first_rules,))
-    })
-}
+impl facts::Host for State {
+    fn ask_for_types(&mut self) {
+        self.schemas.wanted = self.schemas.wanted.max(Wanted::Values);
+    }
 
-fn add_facts(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    let mut facts = linker.instance(INTERFACE)?;
-    facts.func_wrap("ask-for-types", |mut store, (): ()| {
-        let own = &mut store.data_mut().schemas;
-        own.wanted = own.wanted.max(Wanted::Values);
-        Ok(())
-    })?;
-    facts.func_wrap("ask-for-headers", |mut store, (): ()| {
-        store.data_mut().schemas.table.wishes.headers = true;
-        Ok(())
-    })?;
-    facts.func_wrap("follow", |mut store, (): ()| {
-        store.data_mut().schemas.table.wishes.follows = true;
-        Ok(())
-    })?;
-    facts.func_wrap("limit-connections", |mut store, (most,): (u32,)| {
-        let own = &mut store.data_mut().schemas.table;
+    fn ask_for_headers(&mut self) {
+        self.schemas.table.wishes.headers = true;
+    }
+
+    fn follow(&mut self) {
+        self.schemas.table.wishes.follows = true;
+    }
+
+    fn limit_connections(&mut self, most: u32) -> bool {
+        let own = &mut self.schemas.table;
         own.wishes.connections = Some(most);
-        Ok((own.facts.wanted_connections <= most / 2,))
-    })?;
-    facts.func_wrap("has-filled", |store, (): ()| {
-        Ok((store
-            .data()
-            .schemas
-            .table
-            .facts
-            .has_filled
-            .load(Ordering::Relaxed),))
-    })?;
-    facts.func_wrap("declared", |store, (): ()| {
-        Ok((store.data().schemas.table.declared(),))
-    })?;
-    facts.func_wrap("header", |store, (): ()| {
-        Ok((store
-            .data()
-            .schemas
+        own.facts.wanted_connections <= most / 2
+    }
+
+    fn has_filled(&mut self) -> bool {
+        self.schemas.table.facts.has_filled.load(Ordering::Relaxed)
+    }
+
+    fn declared(&mut self) -> Vec<String> {
+        self.schemas.table.declared()
+    }
+
+    fn header(&mut self) -> Vec<String> {
+        self.schemas
             .table
             .header
             .as_deref()
             .cloned()
-            .unwrap_or_default(),))
-    })?;
-    facts.func_wrap("show-as", |mut store, (name,): (String,)| {
-        store.data_mut().schemas.table.shown_as =
-            Some(clean_line(&hide_in_name(&name), MAX_TARGET_BYTES));
-        Ok(())
-    })?;
-    facts.func_wrap("first-records", |store, (): ()| {
-        Ok((store.data().schemas.visible_first_records(),))
-    })?;
-    facts.func_wrap(
-        "would-reject",
-        |mut store, (index, reason): (u32, String)| {
-            store.data_mut().schemas.table.would_reject(index, &reason);
-            Ok(())
-        },
-    )?;
-    facts.func_wrap("separator", |store, (): ()| {
-        Ok((store.data().schemas.table.facts.separator,))
-    })?;
-    facts.func_wrap("details-of", |store, (index,): (u32,)| {
-        let schema = store
-            .data()
+            .unwrap_or_default()
+    }
+
+    fn show_as(&mut self, name: String) {
+        self.schemas.table.shown_as = Some(clean_line(&hide_in_name(&name), MAX_TARGET_BYTES));
+    }
+
+    fn first_records(&mut self) -> Vec<Vec<u8>> {
+        self.schemas.visible_first_records()
+    }
+
+    fn would_reject(&mut self, index: u32, reason: String) {
+        self.schemas.table.would_reject(index, &reason);
+    }
+
+    fn separator(&mut self) -> Option<char> {
+        self.schemas.table.facts.separator
+    }
+
+    fn details_of(&mut self, index: u32) -> facts::Details {
+        let schema = self
             .schemas
             .in_hand
             .get(index as usize)
             .and_then(Option::as_deref);
         let details = schema.map(Schema::details).cloned().unwrap_or_default();
-        Ok((Details {
+        facts::Details {
             key: details.key,
             bits: details.bits,
             only_nulls: details.only_nulls,
-        },))
-    })
+        }
+    }
 }

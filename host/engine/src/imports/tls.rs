@@ -15,6 +15,8 @@ use wasmtime_wasi::p2::pipe::{AsyncReadStream, AsyncWriteStream};
 use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, StreamResult, TcpSocket};
 use wasmtime_wasi::sockets::WasiSocketsView as _;
 
+use super::generated::weir::table::encryption;
+use super::generated::weir::trust::{certificates, private_authority};
 use crate::limits::TLS_WRITE_LIMIT;
 use crate::store::State;
 
@@ -59,24 +61,6 @@ enum Failure {
 }
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    add_encryption(linker)?;
-    let mut certificates = linker.instance(CERTIFICATES)?;
-    certificates.func_wrap("last-server", |store, (): ()| {
-        Ok((store.data().last_server.clone(),))
-    })?;
-    certificates.func_wrap("authorities", |store, (): ()| {
-        Ok((store.data().authorities.clone(),))
-    })?;
-    linker
-        .instance(PRIVATE_AUTHORITY)?
-        .func_wrap("trust-alone", |mut store, (): ()| {
-            let state = store.data_mut();
-            Ok((
-                weir_tls::trusting_only(state.tls.config(), &state.authorities)
-                    .map(|config| state.tls = config.into())
-                    .is_some(),
-            ))
-        })?;
     linker
         .instance(INTERFACE)?
         .func_wrap_async("handshake", |mut store, arguments: Arguments| {
@@ -84,30 +68,46 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
         })
 }
 
-fn add_encryption(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    let mut encryption = linker.instance(ENCRYPTION)?;
-    encryption.func_wrap("has-certificates", |store, (): ()| {
-        Ok((has_certificates(store.data()),))
-    })?;
-    encryption.func_wrap("libpq-variables", |_, (): ()| {
-        let set = LIBPQ_VARIABLES.into_iter().filter_map(|(name, is_shown)| {
-            let value = std::env::var(name).ok().filter(|value| !value.is_empty())?;
-            Some((name, if is_shown { value } else { String::new() }))
-        });
-        Ok((Vec::from_iter(set),))
-    })?;
-    encryption.func_wrap("trust-any-server", |mut store, (): ()| {
-        let state = store.data_mut();
-        if !has_certificates(state) {
-            state.tls = weir_tls::trusting_any(state.tls.config()).into();
-        }
-        Ok(())
-    })
+impl certificates::Host for State {
+    fn last_server(&mut self) -> Option<Vec<u8>> {
+        self.last_server.clone()
+    }
+
+    fn authorities(&mut self) -> Vec<Vec<u8>> {
+        self.authorities.clone()
+    }
 }
 
-/// Whether the grant has `ca_file` or `cert_file`.
-fn has_certificates(state: &State) -> bool {
-    !state.authorities.is_empty() || state.tls.config().client_auth_cert_resolver.has_certs()
+impl private_authority::Host for State {
+    fn trust_alone(&mut self) -> bool {
+        weir_tls::trusting_only(self.tls.config(), &self.authorities)
+            .map(|config| self.tls = config.into())
+            .is_some()
+    }
+}
+
+impl encryption::Host for State {
+    /// Whether the grant has `ca_file` or `cert_file`.
+    fn has_certificates(&mut self) -> bool {
+        !self.authorities.is_empty() || self.tls.config().client_auth_cert_resolver.has_certs()
+    }
+
+    fn libpq_variables(&mut self) -> Vec<(String, String)> {
+        let set = LIBPQ_VARIABLES.into_iter().filter_map(|(name, is_shown)| {
+            let value = std::env::var(name).ok().filter(|value| !value.is_empty())?;
+            Some((
+                name.to_owned(),
+                if is_shown { value } else { String::new() },
+            ))
+        });
+        set.collect()
+    }
+
+    fn trust_any_server(&mut self) {
+        if !self.has_certificates() {
+            self.tls = weir_tls::trusting_any(self.tls.config()).into();
+        }
+    }
 }
 
 async fn handshake(

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use wasmtime::component::Linker;
 use weir_records::Batch;
 use weir_records::migration::{NewNames, record_with_new_names, with_new_names};
 use weir_records::schema::Schema;
 
+use super::generated::weir::table::versions;
 use super::schema::Schemas;
 use crate::store::State;
 
@@ -25,16 +25,15 @@ pub struct VersionField {
     pub is_offered: bool,
 }
 
-pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    let mut versions = linker.instance(INTERFACE)?;
-    versions.func_wrap("offered", |store, (): ()| {
-        let field = store.data().schemas.table.facts.version.as_ref();
-        Ok((field.filter(|it| it.is_offered).map(|it| it.name.clone()),))
-    })?;
-    versions.func_wrap("take", |mut store, (): ()| {
-        store.data_mut().schemas.table.takes_version = true;
-        Ok(())
-    })
+impl versions::Host for State {
+    fn offered(&mut self) -> Option<String> {
+        let field = self.schemas.table.facts.version.as_ref()?;
+        field.is_offered.then(|| field.name.clone())
+    }
+
+    fn take(&mut self) {
+        self.schemas.table.takes_version = true;
+    }
 }
 
 impl Schemas {

@@ -27,7 +27,6 @@ impl Pollable for Addresses {
 
 /// Puts them into a linker that has wasmtime's already.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    linker.allow_shadowing(true);
     let mut lookup = linker.instance(LOOKUP)?;
     lookup.resource(
         "resolve-address-stream",
@@ -96,7 +95,5 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
                 Err(error) => Err(error.downcast()?),
             },))
         },
-    )?;
-    linker.allow_shadowing(false);
-    Ok(())
+    )
 }
