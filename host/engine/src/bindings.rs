@@ -23,7 +23,6 @@ mod target;
 mod timer;
 
 use async_trait::async_trait;
-use wasmtime::Store;
 use wasmtime::component::{Func, Instance, InstancePre};
 use weir_contract::stored::StoredTable;
 pub use weir_contract::{Error as RawError, ErrorKind};
@@ -35,7 +34,7 @@ use weir_records::{Batch, CommitCall, OpenRequest, Prepared, Profile, Rejection,
 use crate::capabilities::Grants;
 use crate::kind::Kind;
 use crate::native::{self, NativeFactory, NativeSink};
-use crate::store::State;
+use crate::store::{PluginStore, State};
 use crate::version::{Contract, TABLE_TARGET};
 use joint::Joint;
 use look::Look;
@@ -115,7 +114,7 @@ pub(crate) trait Exports: Sized {
 
     /// Makes an instance in a store.
     async fn start(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         maker: &Self::Maker,
         grants: &Grants,
     ) -> Result<(Self, Option<Timer>), StartError>;
@@ -134,7 +133,7 @@ impl Exports for Guest {
     }
 
     async fn start(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         maker: &Maker,
         grants: &Grants,
     ) -> Result<(Self, Option<Timer>), StartError> {
@@ -152,7 +151,7 @@ impl Exports for Guest {
 
 impl Guest {
     fn find(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         instance: &Instance,
         contract: Contract,
     ) -> wasmtime::Result<(Self, Option<Timer>)> {
@@ -177,7 +176,7 @@ impl Guest {
         Ok((guest, Timer::find(store, instance)?))
     }
 
-    pub(crate) async fn describe(&mut self, store: &mut Store<State>) -> Answer<RawDescription> {
+    pub(crate) async fn describe(&mut self, store: &mut PluginStore) -> Answer<RawDescription> {
         match self {
             Self::Sink(guest, ..) | Self::Table(guest, ..) => guest.describe(store).await,
             Self::Sender(guest, _) => guest.describe(store).await,
@@ -187,7 +186,7 @@ impl Guest {
 
     pub(crate) async fn open(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         request: &OpenRequest,
         role: Role,
         limit_ms: u32,
@@ -202,7 +201,7 @@ impl Guest {
 
     pub(crate) async fn begin(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         transaction: &Transaction,
         repair: bool,
     ) -> Answer<()> {
@@ -216,7 +215,7 @@ impl Guest {
 
     pub(crate) async fn invoke(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         label: &Label,
         batch: &Batch,
         profile: &Profile,
@@ -231,7 +230,7 @@ impl Guest {
 
     pub(crate) async fn precommit(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         label: &Label,
     ) -> Answer<Prepared> {
         match self {
@@ -243,7 +242,7 @@ impl Guest {
 
     pub(crate) async fn commit(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         transaction: &Transaction,
         handle: &[u8],
     ) -> Answer<Verdict> {
@@ -258,7 +257,7 @@ impl Guest {
 
     pub(crate) async fn abort(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         transaction: &Transaction,
     ) -> Answer<()> {
         match self {
@@ -272,7 +271,7 @@ impl Guest {
         matches!(self, Self::Sink(_, _, Some(_), _) | Self::Table(..))
     }
 
-    pub(crate) async fn look(&mut self, store: &mut Store<State>) -> Answer<Fit> {
+    pub(crate) async fn look(&mut self, store: &mut PluginStore) -> Answer<Fit> {
         match self {
             Self::Sink(_, _, Some(look), _) => look.call(store).await,
             Self::Table(.., table) => table.look(store).await,
@@ -289,7 +288,7 @@ impl Guest {
     }
 
     /// The table's definition, or `None` for a sink that cannot read its rows back.
-    pub(crate) async fn stored(&self, store: &mut Store<State>) -> Answer<Option<StoredTable>> {
+    pub(crate) async fn stored(&self, store: &mut PluginStore) -> Answer<Option<StoredTable>> {
         Ok(match (self.migrations(), self) {
             (Some(migrations), _) => migrations.stored(store).await?.map(Some),
             (_, Self::Table(.., table)) => table.stored(store).await?.map(Some),
@@ -299,7 +298,7 @@ impl Guest {
 
     pub(crate) async fn read_page(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         request: (Vec<String>, u32),
     ) -> Answer<Vec<u8>> {
         match (self.migrations(), self) {
@@ -319,7 +318,7 @@ impl Guest {
 
     pub(crate) async fn migrate(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         request: Request,
     ) -> Answer<Outcome> {
         match (self.migrations(), self) {
@@ -331,7 +330,7 @@ impl Guest {
 
     pub(crate) async fn move_aside(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         suffix: String,
     ) -> Answer<Option<String>> {
         match (self.migrations(), self) {
@@ -350,7 +349,7 @@ impl Guest {
 
     pub(crate) async fn commit_all(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         rights: &[CommitCall<'_>],
     ) -> Answer<Vec<Verdict>> {
         match self {
@@ -363,7 +362,7 @@ impl Guest {
 
     pub(crate) async fn send(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         call: SendCall<'_>,
         wanted: &Profile,
     ) -> Answer<()> {
@@ -376,7 +375,7 @@ impl Guest {
 
 /// Finds a function of an exported interface.
 fn function(
-    store: &mut Store<State>,
+    store: &mut PluginStore,
     instance: &Instance,
     interface: &str,
     name: &str,

@@ -4,10 +4,10 @@
 //! WebAssembly does not say which of the object's fields is the message. So this module takes the
 //! first field that contains text, which it recognises as arrays of UTF-16 code units.
 
-use wasmtime::{AnyRef, Store, Unrooted, Val};
+use wasmtime::{AnyRef, Unrooted, Val};
 
 use crate::limits::MAX_MESSAGE_BYTES;
-use crate::store::State;
+use crate::store::PluginStore;
 
 /// The most objects that are read for one field. Objects can refer to each other in a cycle.
 const MAX_OBJECTS: usize = 1024;
@@ -18,7 +18,7 @@ const MAX_FIELDS: usize = 16;
 const MAX_UNITS: usize = 2 * MAX_MESSAGE_BYTES;
 
 /// Takes the uncaught exception out of the store, and returns its message if it has one.
-pub(crate) fn take_message(store: &mut Store<State>) -> Option<String> {
+pub(crate) fn take_message(store: &mut PluginStore) -> Option<String> {
     let exception = store.take_pending_exception()?;
     // The references below stay valid, because nothing changes the store from here on.
     let store = &*store;
@@ -32,7 +32,7 @@ pub(crate) fn take_message(store: &mut Store<State>) -> Option<String> {
 
 /// All text that is reachable from `root`, in the order of the fields. A concatenated string is a
 /// tree of its parts.
-fn text(store: &Store<State>, root: Unrooted<AnyRef>) -> String {
+fn text(store: &PluginStore, root: Unrooted<AnyRef>) -> String {
     let mut units = Vec::new();
     let mut unread = vec![root];
     for _ in 0..MAX_OBJECTS {
@@ -45,7 +45,7 @@ fn text(store: &Store<State>, root: Unrooted<AnyRef>) -> String {
 }
 
 /// The first `limit` elements of `object`, if it is an array of 16-bit integers.
-fn code_units(store: &Store<State>, object: Unrooted<AnyRef>, limit: usize) -> Option<Vec<u16>> {
+fn code_units(store: &PluginStore, object: Unrooted<AnyRef>, limit: usize) -> Option<Vec<u16>> {
     let array = object.as_array(store).ok()??;
     if !array.ty(store).ok()?.element_type().is_i16() {
         return None;
@@ -57,7 +57,7 @@ fn code_units(store: &Store<State>, object: Unrooted<AnyRef>, limit: usize) -> O
 }
 
 /// The objects that the fields of `object` refer to. Only a struct has fields.
-fn fields(store: &Store<State>, object: Unrooted<AnyRef>) -> Vec<Unrooted<AnyRef>> {
+fn fields(store: &PluginStore, object: Unrooted<AnyRef>) -> Vec<Unrooted<AnyRef>> {
     let Ok(Some(object)) = object.as_struct(store) else {
         return Vec::new();
     };
@@ -65,7 +65,7 @@ fn fields(store: &Store<State>, object: Unrooted<AnyRef>) -> Vec<Unrooted<AnyRef
     references(store, values)
 }
 
-fn references(store: &Store<State>, values: impl Iterator<Item = Val>) -> Vec<Unrooted<AnyRef>> {
+fn references(store: &PluginStore, values: impl Iterator<Item = Val>) -> Vec<Unrooted<AnyRef>> {
     values
         .take(MAX_FIELDS)
         .filter_map(|value| value.anyref()??.to_unrooted(store).ok())

@@ -26,7 +26,6 @@ use weir_records::{
 };
 
 use async_trait::async_trait;
-use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
 use weir_rows::TableDefinition;
 
@@ -45,7 +44,7 @@ use crate::kind::Kind;
 use crate::limits::{
     CLOSE_LIMIT, Limits, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER, MAX_TARGET_CODE_BYTES,
 };
-use crate::store::{Opened, State, new_store};
+use crate::store::{Opened, PluginStore, new_store};
 use crate::trap;
 use weir_records::secrets::hide;
 use weir_records::text::clean;
@@ -71,7 +70,7 @@ pub(crate) struct Instance<G = Guest> {
 
 /// The parts that are dropped when an instance dies.
 struct Live<G> {
-    store: Store<State>,
+    store: PluginStore,
     guest: G,
     gate: Gate,
     /// Present for an opened sink of the pattern `changes`.

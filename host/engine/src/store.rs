@@ -23,6 +23,9 @@ use crate::imports::tcp::Sockets;
 use crate::kind::Kind;
 use crate::limits::{MAX_CORE_ITEMS, MAX_RANDOM_BYTES, MAX_RESOURCES, MAX_TABLE_ELEMENTS};
 
+/// Holds the memory and the state of one instance.
+pub(crate) type PluginStore = Store<State>;
+
 /// The data of a store.
 pub(crate) struct State {
     wasi: WasiCtx,
@@ -133,7 +136,7 @@ pub(crate) fn new_store(
     opened: Opened,
     memory_bytes: usize,
     client: &Arc<Client>,
-) -> Store<State> {
+) -> PluginStore {
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_RESOURCES);
     let state = State {

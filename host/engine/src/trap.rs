@@ -1,6 +1,6 @@
 //! Turns a trap into an error code and a message.
 
-use wasmtime::{GcHeapOutOfMemory, Store, ThrownException, Trap, WasmBacktrace};
+use wasmtime::{GcHeapOutOfMemory, ThrownException, Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
 use weir_protocol::Code;
 use weir_records::{Call, codes};
@@ -9,7 +9,7 @@ use crate::crash::Crash;
 use crate::exception;
 use crate::kind::Kind;
 use crate::limits::{MAX_MESSAGE_BYTES, address_space_limit};
-use crate::store::{GrowthRefused, State};
+use crate::store::{GrowthRefused, PluginStore};
 use weir_records::text::clean_line;
 
 /// How many functions of a crash are named, innermost first.
@@ -32,7 +32,7 @@ pub(crate) fn explain(
     error: &wasmtime::Error,
     call: Call,
     kind: Kind,
-    store: &mut Store<State>,
+    store: &mut PluginStore,
     crash: Option<Crash>,
 ) -> (Code, String) {
     let lacks_memory = |what: String| {

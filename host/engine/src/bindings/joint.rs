@@ -1,6 +1,5 @@
 //! The optional export `weir:sink/joint`.
 
-use wasmtime::Store;
 use wasmtime::component::{ComponentType, Func, Instance, Lower};
 use weir_protocol::Verdict;
 use weir_records::CommitCall;
@@ -8,7 +7,7 @@ use weir_records::CommitCall;
 use super::convert::{lift_verdict, lower};
 use super::sink::wit;
 use super::{Answer, RawError, function};
-use crate::store::State;
+use crate::store::PluginStore;
 use crate::version::JOINT;
 
 #[derive(ComponentType, Lower)]
@@ -25,7 +24,7 @@ pub(crate) struct Joint(Func);
 impl Joint {
     /// Finds the function in an instance that has the export, and checks its type.
     pub(crate) fn find(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         instance: &Instance,
     ) -> wasmtime::Result<Option<Self>> {
         if instance
@@ -41,7 +40,7 @@ impl Joint {
 
     pub(crate) async fn commit_all(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         rights: &[CommitCall<'_>],
     ) -> Answer<Vec<Verdict>> {
         let all: Vec<_> = rights

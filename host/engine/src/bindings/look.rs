@@ -1,12 +1,11 @@
 //! The optional export `weir:table/look`.
 
-use wasmtime::Store;
 use wasmtime::component::{Instance, TypedFunc};
 use weir_records::schema::Fit;
 
 use super::generated::exports::weir::table::look::Fit as Looked;
 use super::{Answer, function};
-use crate::store::State;
+use crate::store::PluginStore;
 use crate::version::LOOK;
 
 #[derive(Clone, Copy)]
@@ -15,7 +14,7 @@ pub(crate) struct Look(TypedFunc<(), (Looked,)>);
 impl Look {
     /// Finds the function in an instance that has the export, and checks its type.
     pub(super) fn find(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         instance: &Instance,
     ) -> wasmtime::Result<Option<Self>> {
         if instance.get_export_index(&mut *store, None, LOOK).is_none() {
@@ -26,7 +25,7 @@ impl Look {
         )))
     }
 
-    pub(crate) async fn call(self, store: &mut Store<State>) -> Answer<Fit> {
+    pub(crate) async fn call(self, store: &mut PluginStore) -> Answer<Fit> {
         Ok(Ok(match self.0.call_async(store, ()).await?.0 {
             Looked::Fits => Fit::Fits,
             Looked::Changes => Fit::Changes,

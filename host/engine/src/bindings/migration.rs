@@ -1,6 +1,5 @@
 //! The optional export `weir:table/copy`.
 
-use wasmtime::Store;
 use wasmtime::component::{Instance, TypedFunc};
 use weir_contract::stored::{StoredColumn, StoredTable};
 use weir_records::migration::{Applied, Outcome, Request};
@@ -10,7 +9,7 @@ use weir_records::text::clean_line;
 use super::generated::exports::weir::table::copy as wit;
 use super::{Answer, ErrorKind, RawError, function};
 use crate::limits::{MAX_MESSAGE_BYTES, MAX_TABLE_COLUMNS};
-use crate::store::State;
+use crate::store::PluginStore;
 use crate::version::MIGRATION;
 
 type Fallible<T> = (Result<T, wit::Failure>,);
@@ -27,7 +26,7 @@ pub(crate) struct Migrations {
 impl Migrations {
     /// Finds the functions in an instance that has the export, and checks their types.
     pub(super) fn find(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         instance: &Instance,
     ) -> wasmtime::Result<Option<Self>> {
         if instance
@@ -45,11 +44,11 @@ impl Migrations {
         }))
     }
 
-    pub(crate) async fn keeps_copy(self, store: &mut Store<State>) -> Answer<bool> {
+    pub(crate) async fn keeps_copy(self, store: &mut PluginStore) -> Answer<bool> {
         Ok(Ok(self.keeps_copy.call_async(store, ()).await?.0))
     }
 
-    pub(crate) async fn stored(self, store: &mut Store<State>) -> Answer<StoredTable> {
+    pub(crate) async fn stored(self, store: &mut PluginStore) -> Answer<StoredTable> {
         let column = |raw: wit::StoredColumn| StoredColumn {
             name: raw.name,
             sql: shown(&raw.sql_type),
@@ -75,7 +74,7 @@ impl Migrations {
 
     pub(crate) async fn read_page(
         self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         request: (Vec<String>, u32),
     ) -> Answer<Vec<u8>> {
         Ok(self
@@ -88,7 +87,7 @@ impl Migrations {
 
     pub(crate) async fn migrate(
         self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         request: Request,
     ) -> Answer<Outcome> {
         let request = wit::Request {
@@ -108,7 +107,7 @@ impl Migrations {
 
     pub(crate) async fn move_aside(
         self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         suffix: String,
     ) -> Answer<Option<String>> {
         let (answer,) = self.move_aside.call_async(store, (suffix,)).await?;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use wasmtime::Store;
 use wasmtime::component::{Func, Instance};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Guarantee, OpenRequest, Profile, Role, SendCall};
@@ -10,7 +9,7 @@ use weir_records::{Guarantee, OpenRequest, Profile, Role, SendCall};
 use super::convert::{columns_for, lower_batch, lower_input, lower_setup};
 use super::sink::wit;
 use super::{Answer, RawDescription, RawError, function};
-use crate::store::State;
+use crate::store::PluginStore;
 use crate::version::Contract;
 
 type Opened = (Result<wit::Profile, wit::Error>,);
@@ -31,7 +30,7 @@ pub(crate) struct SenderExports {
 
 impl SenderExports {
     /// Finds the functions in an instance, and checks their types.
-    pub(crate) fn new(store: &mut Store<State>, instance: &Instance) -> wasmtime::Result<Self> {
+    pub(crate) fn new(store: &mut PluginStore, instance: &Instance) -> wasmtime::Result<Self> {
         let mut find = |name: &str| function(store, instance, Contract::Deferred.export(), name);
         let guest = Self {
             describe: find("describe")?,
@@ -44,7 +43,7 @@ impl SenderExports {
         Ok(guest)
     }
 
-    pub(crate) async fn describe(&self, store: &mut Store<State>) -> Answer<RawDescription> {
+    pub(crate) async fn describe(&self, store: &mut PluginStore) -> Answer<RawDescription> {
         let describe = self.describe.typed::<(), (wit::Description,)>(&*store)?;
         let (description,) = describe.call_async(store, ()).await?;
         let handle_formats = vec![PARTS_FORMAT.to_owned()];
@@ -57,7 +56,7 @@ impl SenderExports {
 
     pub(crate) async fn open(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         request: &OpenRequest,
         role: Role,
         limit_ms: u32,
@@ -80,7 +79,7 @@ impl SenderExports {
 
     pub(crate) async fn send(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         call: SendCall<'_>,
         profile: &Profile,
     ) -> Answer<()> {

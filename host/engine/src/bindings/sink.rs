@@ -1,6 +1,5 @@
 //! The export `weir:sink/sink`.
 
-use wasmtime::Store;
 use wasmtime::component::Instance;
 use weir_protocol::{Label, Transaction, Verdict};
 use weir_records::{Batch, OpenRequest, Prepared, Profile, Rejection, Role};
@@ -9,7 +8,7 @@ use self::generated::exports::weir::sink::sink;
 pub(super) use self::generated::weir::sink::types as wit;
 use super::convert::{columns_for, lift_verdict, lower, lower_batch, lower_setup};
 use super::{Answer, RawDescription, RawError};
-use crate::store::State;
+use crate::store::PluginStore;
 
 /// Arguments are borrowed and results are owned. So a batch is copied only once, from its buffer
 /// into the plugin's memory.
@@ -27,7 +26,7 @@ pub(crate) struct SinkExports(generated::Plugin);
 
 impl SinkExports {
     /// Finds the functions in an instance, and checks their types.
-    pub(crate) fn new(store: &mut Store<State>, instance: &Instance) -> wasmtime::Result<Self> {
+    pub(crate) fn new(store: &mut PluginStore, instance: &Instance) -> wasmtime::Result<Self> {
         generated::Plugin::new(store, instance).map(Self)
     }
 
@@ -35,7 +34,7 @@ impl SinkExports {
         self.0.weir_sink_sink()
     }
 
-    pub(crate) async fn describe(&self, store: &mut Store<State>) -> Answer<RawDescription> {
+    pub(crate) async fn describe(&self, store: &mut PluginStore) -> Answer<RawDescription> {
         self.sink()
             .call_describe(store)
             .await
@@ -44,7 +43,7 @@ impl SinkExports {
 
     pub(crate) async fn open(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         request: &OpenRequest,
         role: Role,
         limit_ms: u32,
@@ -57,7 +56,7 @@ impl SinkExports {
 
     pub(crate) async fn begin(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         transaction: &Transaction,
         repair: bool,
     ) -> Answer<()> {
@@ -70,7 +69,7 @@ impl SinkExports {
 
     pub(crate) async fn invoke(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         label: &Label,
         batch: &Batch,
         profile: &Profile,
@@ -90,7 +89,7 @@ impl SinkExports {
 
     pub(crate) async fn precommit(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         label: &Label,
     ) -> Answer<Prepared> {
         let answer = self.sink().call_precommit(store, label.as_str()).await?;
@@ -103,7 +102,7 @@ impl SinkExports {
 
     pub(crate) async fn commit(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         transaction: &Transaction,
         handle: &[u8],
     ) -> Answer<Verdict> {
@@ -116,7 +115,7 @@ impl SinkExports {
 
     pub(crate) async fn abort(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         transaction: &Transaction,
     ) -> Answer<()> {
         Ok(self

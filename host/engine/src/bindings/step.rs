@@ -1,7 +1,6 @@
 //! Version 0.1.0 of the contract for steps. The answers here are not validated yet.
 
 use async_trait::async_trait;
-use wasmtime::Store;
 use wasmtime::component::InstancePre;
 use weir_records::step::Passed;
 use weir_records::{Column, Format, Input, Rejection};
@@ -10,7 +9,7 @@ use self::generated::exports::weir::step::each as wit;
 use super::{Answer, ErrorKind, Exports, RawError, StartError, Timer};
 use crate::capabilities::Grants;
 use crate::kind::Kind;
-use crate::store::State;
+use crate::store::{PluginStore, State};
 
 pub(crate) use wit::{Description, Span};
 
@@ -37,7 +36,7 @@ impl Exports for StepGuest {
     }
 
     async fn start(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         maker: &Self::Maker,
         _: &Grants,
     ) -> Result<(Self, Option<Timer>), StartError> {
@@ -53,13 +52,13 @@ impl Exports for StepGuest {
 }
 
 impl StepGuest {
-    pub(crate) async fn describe(&self, store: &mut Store<State>) -> Answer<Description> {
+    pub(crate) async fn describe(&self, store: &mut PluginStore) -> Answer<Description> {
         self.0.weir_step_each().call_describe(store).await.map(Ok)
     }
 
     pub(crate) async fn open(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         input: &Input,
         config: &str,
         span: &mut Option<Span>,
@@ -86,7 +85,7 @@ impl StepGuest {
         )
     }
 
-    pub(crate) async fn apply(&self, store: &mut Store<State>, records: &Column) -> Answer<Passed> {
+    pub(crate) async fn apply(&self, store: &mut PluginStore, records: &Column) -> Answer<Passed> {
         let records = wit::ColumnParam {
             bytes: &records.bytes,
             ends: &records.ends,

@@ -4,7 +4,6 @@ mod facts;
 pub(super) mod guard;
 mod thread;
 
-use wasmtime::Store;
 use weir_contract::host::{self, Facts};
 use weir_contract::stored::{StoredTable, push_value};
 use weir_contract::{Setup, context};
@@ -18,7 +17,7 @@ use super::sink::SinkExports;
 use super::target::TargetExports;
 use super::{Answer, RawError, migration};
 use crate::EarlierRunSearch;
-use crate::store::State;
+use crate::store::PluginStore;
 use facts::{facts, layer_setup, take_reports};
 use thread::LayerThread;
 
@@ -48,7 +47,7 @@ impl TableGuest {
 
     pub(super) async fn open(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         sink: &SinkExports,
         request: &OpenRequest,
         role: Role,
@@ -106,7 +105,7 @@ impl TableGuest {
     /// Reports a table that has rows as a sign that a new pipeline may have run before.
     async fn look_for_rows(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         search: &EarlierRunSearch,
     ) -> Answer<()> {
         let table = answered!(self.target.read_table(store).await?);
@@ -118,7 +117,7 @@ impl TableGuest {
         Ok(Ok(()))
     }
 
-    pub(super) async fn stored(&self, store: &mut Store<State>) -> Answer<StoredTable> {
+    pub(super) async fn stored(&self, store: &mut PluginStore) -> Answer<StoredTable> {
         let table = answered!(self.target.read_table(store).await?);
         let stored = self.opened.as_ref().map(|it| it.options.stored(&table));
         Ok(Ok(stored.unwrap_or_default()))
@@ -126,7 +125,7 @@ impl TableGuest {
 
     pub(super) async fn read_page(
         &self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         (columns, number): (Vec<String>, u32),
     ) -> Answer<Vec<u8>> {
         let mut page = Vec::new();
@@ -139,13 +138,13 @@ impl TableGuest {
         Ok(Ok(page))
     }
 
-    pub(super) async fn look(&mut self, store: &mut Store<State>) -> Answer<Fit> {
+    pub(super) async fn look(&mut self, store: &mut PluginStore) -> Answer<Fit> {
         self.run(store, "", |layer| Ok(layer.look())).await
     }
 
     pub(super) async fn begin(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         sink: &SinkExports,
         transaction: &Transaction,
         is_repair: bool,
@@ -169,7 +168,7 @@ impl TableGuest {
 
     pub(super) async fn invoke(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         label: &Label,
         batch: &Batch,
     ) -> Answer<Vec<Rejection>> {
@@ -182,7 +181,7 @@ impl TableGuest {
 
     pub(super) async fn migrate(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         request: Request,
     ) -> Answer<Outcome> {
         let outcome = self
@@ -193,7 +192,7 @@ impl TableGuest {
 
     pub(super) async fn move_aside(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         suffix: String,
     ) -> Answer<Option<String>> {
         let statement = self
@@ -205,7 +204,7 @@ impl TableGuest {
     /// Runs `work` in the layer, with the facts of the current call.
     async fn run<T: Send + 'static>(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         label: &str,
         work: impl FnOnce(&mut TableLayer) -> Result<T, RawError> + Send + 'static,
     ) -> Answer<T> {

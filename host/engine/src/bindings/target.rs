@@ -2,7 +2,6 @@
 
 mod types;
 
-use wasmtime::Store;
 use wasmtime::component::{Instance, TypedFunc};
 use weir_contract::error::broken;
 use weir_records::Rejection;
@@ -14,7 +13,7 @@ use super::generated::exports::weir::table::target::{
 };
 use super::sink::wit;
 use super::{Answer, RawError, function};
-use crate::store::State;
+use crate::store::PluginStore;
 use crate::version::TABLE_TARGET;
 
 /// A row as a sink reads it back: the target's own text for each value, or `None` for NULL.
@@ -35,7 +34,7 @@ pub(crate) struct TargetExports {
 impl TargetExports {
     /// Finds the functions in an instance that has the export, and checks their types.
     pub(super) fn find(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         instance: &Instance,
     ) -> wasmtime::Result<Option<Self>> {
         if instance
@@ -54,7 +53,7 @@ impl TargetExports {
         }))
     }
 
-    pub(crate) async fn read_table(self, store: &mut Store<State>) -> Answer<TableDefinition> {
+    pub(crate) async fn read_table(self, store: &mut PluginStore) -> Answer<TableDefinition> {
         let (answer,) = self.read_table.call_async(store, ()).await?;
         let checked = |table: Table| {
             table
@@ -66,7 +65,7 @@ impl TargetExports {
 
     pub(super) async fn choose_type(
         self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         wanted: Scalar,
         is_key: bool,
     ) -> wasmtime::Result<ColumnType> {
@@ -80,7 +79,7 @@ impl TargetExports {
 
     pub(super) async fn statement(
         self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         change: TableChange,
         standard_sql: String,
     ) -> wasmtime::Result<Option<String>> {
@@ -91,14 +90,14 @@ impl TargetExports {
         answer.map_err(|error| wasmtime::Error::msg(error.message))
     }
 
-    pub(super) async fn execute(self, store: &mut Store<State>, statement: String) -> Answer<()> {
+    pub(super) async fn execute(self, store: &mut PluginStore, statement: String) -> Answer<()> {
         let (answer,) = self.execute.call_async(store, (statement,)).await?;
         Ok(answer.map_err(RawError::from))
     }
 
     pub(super) async fn write(
         self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         label: &str,
         rows: Rows,
     ) -> Answer<Vec<Rejection>> {
@@ -116,7 +115,7 @@ impl TargetExports {
 
     pub(crate) async fn read_rows(
         self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         columns: Vec<String>,
         page: u32,
     ) -> Answer<Vec<TextRow>> {

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use wasmtime::Store;
 use wasmtime::component::{Instance, TypedFunc};
 
 use super::{Answer, ErrorKind, RawError};
-use crate::store::State;
+use crate::store::PluginStore;
 use crate::version::TIMER as INTERFACE;
 
 type Ticked = Result<Option<u32>, String>;
@@ -17,7 +16,7 @@ pub(crate) struct Timer(TypedFunc<(bool,), (Ticked,)>);
 impl Timer {
     /// Finds the timer of an instance that has one, and checks its type.
     pub(super) fn find(
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         instance: &Instance,
     ) -> wasmtime::Result<Option<Self>> {
         let Some(interface) = instance.get_export_index(&mut *store, None, INTERFACE) else {
@@ -31,7 +30,7 @@ impl Timer {
 
     pub(crate) async fn tick(
         self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         last: bool,
     ) -> Answer<Option<Duration>> {
         let (answer,) = self.0.call_async(store, (last,)).await?;

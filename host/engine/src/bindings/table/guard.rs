@@ -1,6 +1,5 @@
 //! Puts a [`ChangeGuard`] in front of a sink of the pattern `changes`.
 
-use wasmtime::Store;
 use weir_contract::error::broken;
 use weir_contract::host;
 use weir_protocol::Label;
@@ -12,7 +11,7 @@ use weir_rows::ChangeGuard;
 
 use super::facts::{facts, layer_setup, take_reports};
 use crate::bindings::{Answer, Guest, RawError, migration};
-use crate::store::State;
+use crate::store::{PluginStore, State};
 
 pub(crate) struct Guard(ChangeGuard);
 
@@ -28,7 +27,7 @@ impl Guard {
     /// Passes the records whose values fit their types on to the sink.
     pub(crate) async fn invoke(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         sink: &mut Guest,
         label: &Label,
         batch: &Batch,

@@ -8,13 +8,12 @@ use std::rc::Rc;
 use std::sync::mpsc::{Sender, channel};
 
 use tokio::sync::{mpsc, oneshot};
-use wasmtime::Store;
 use weir_contract::error::broken;
 use weir_contract::{Error, Rejection};
 use weir_rows::{ColumnType, Rows, Scalar, TableChange, TableDefinition, TableLayer, TableSink};
 
 use crate::bindings::target::TargetExports;
-use crate::store::State;
+use crate::store::PluginStore;
 
 type Job = Box<dyn FnOnce(&mut TableLayer) + Send>;
 type Reply<T> = oneshot::Sender<T>;
@@ -54,7 +53,7 @@ impl LayerThread {
     /// open transaction, if any.
     pub(super) async fn run<T: Send + 'static>(
         &mut self,
-        store: &mut Store<State>,
+        store: &mut PluginStore,
         sink: TargetExports,
         label: &str,
         work: impl FnOnce(&mut TableLayer) -> T + Send + 'static,
