@@ -212,6 +212,19 @@ impl<G: Exports> Instance<G> {
         self.log.tail()
     }
 
+    /// Makes a call that needs only the plugin's functions and its store.
+    async fn call<T>(
+        &mut self,
+        call: Call,
+        work: impl AsyncFnOnce(&mut G, &mut PluginStore) -> Answer<T>,
+    ) -> Result<T, PluginError> {
+        let mut live = self.take(call)?;
+        let outcome = self
+            .run(&live.gate, work(&mut live.guest, &mut live.store))
+            .await;
+        self.conclude(call, live, outcome)
+    }
+
     /// Moves the live parts out during a call, so that a cancelled call leaves the instance dead.
     fn take(&mut self, call: Call) -> Result<Box<Live<G>>, PluginError> {
         self.client.take_asked();
@@ -383,14 +396,10 @@ impl Instance<StepGuest> {
     }
 
     pub(crate) async fn apply(&mut self, records: &Column) -> Result<Passed, PluginError> {
-        let mut live = self.take(Call::Apply)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                live.guest.apply(&mut live.store, records),
-            )
-            .await;
-        self.conclude(Call::Apply, live, outcome)
+        self.call(Call::Apply, async |guest, store| {
+            guest.apply(store, records).await
+        })
+        .await
     }
 }
 
@@ -431,11 +440,11 @@ impl Instance {
             return Err(self.end(Call::Open, codes::PLUGIN_PROFILE, message));
         }
         if let Some(migrations) = migrations {
-            let mut live = self.take(Call::Migrate)?;
-            let outcome = self
-                .run(&live.gate.clone(), migrations.keeps_copy(&mut live.store))
-                .await;
-            table.keeps_copy = self.conclude(Call::Migrate, live, outcome)?;
+            table.keeps_copy = self
+                .call(Call::Migrate, async |_, store| {
+                    migrations.keeps_copy(store).await
+                })
+                .await?;
         }
         Ok(Profile {
             schemas,
@@ -473,11 +482,8 @@ impl Instance {
 
     pub(crate) async fn read_table(&mut self) -> Result<TableDefinition, PluginError> {
         let target = self.require_target()?;
-        let mut live = self.take(Call::Read)?;
-        let outcome = self
-            .run(&live.gate.clone(), target.read_table(&mut live.store))
-            .await;
-        self.conclude(Call::Read, live, outcome)
+        self.call(Call::Read, async |_, store| target.read_table(store).await)
+            .await
     }
 
     pub(crate) async fn read_rows(
@@ -486,36 +492,25 @@ impl Instance {
         page: u32,
     ) -> Result<Vec<TextRow>, PluginError> {
         let target = self.require_target()?;
-        let mut live = self.take(Call::Read)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                target.read_rows(&mut live.store, columns, page),
-            )
-            .await;
-        self.conclude(Call::Read, live, outcome)
+        self.call(Call::Read, async |_, store| {
+            target.read_rows(store, columns, page).await
+        })
+        .await
     }
 
     pub(crate) async fn stored(&mut self) -> Result<Option<StoredTable>, PluginError> {
-        let mut live = self.take(Call::Read)?;
-        let outcome = self
-            .run(&live.gate.clone(), live.guest.stored(&mut live.store))
-            .await;
-        self.conclude(Call::Read, live, outcome)
+        self.call(Call::Read, async |guest, store| guest.stored(store).await)
+            .await
     }
 
     pub(crate) async fn read_page(
         &mut self,
         request: (Vec<String>, u32),
     ) -> Result<Vec<u8>, PluginError> {
-        let mut live = self.take(Call::Read)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                live.guest.read_page(&mut live.store, request),
-            )
-            .await;
-        self.conclude(Call::Read, live, outcome)
+        self.call(Call::Read, async |guest, store| {
+            guest.read_page(store, request).await
+        })
+        .await
     }
 
     /// Calls `migrate` with these schemas in hand. A plugin without that export does nothing.
@@ -544,14 +539,11 @@ impl Instance {
         if self.live.as_ref().is_some_and(|live| live.guard.is_some()) {
             return Ok(CopyState::NoCopy);
         }
-        let mut live = self.take(Call::Migrate)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                live.guest.move_aside(&mut live.store, suffix),
-            )
-            .await;
-        let statement = self.conclude(Call::Migrate, live, outcome)?;
+        let statement = self
+            .call(Call::Migrate, async |guest, store| {
+                guest.move_aside(store, suffix).await
+            })
+            .await?;
         Ok(statement.map_or(CopyState::Missing, CopyState::Exists))
     }
 }
@@ -573,22 +565,16 @@ impl SinkInstance for Instance {
             return Ok(Fit::Fits);
         }
         self.announce(vec![schema]);
-        let mut live = self.take(Call::Look)?;
-        let outcome = self
-            .run(&live.gate.clone(), live.guest.look(&mut live.store))
-            .await;
-        self.conclude(Call::Look, live, outcome)
+        self.call(Call::Look, async |guest, store| guest.look(store).await)
+            .await
     }
 
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
-        let mut live = self.take(Call::Begin)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                live.guest.begin(&mut live.store, transaction, self.repairs),
-            )
-            .await;
-        self.conclude(Call::Begin, live, outcome)
+        let repairs = self.repairs;
+        self.call(Call::Begin, async |guest, store| {
+            guest.begin(store, transaction, repairs).await
+        })
+        .await
     }
 
     async fn invoke(
@@ -628,14 +614,10 @@ impl SinkInstance for Instance {
     }
 
     async fn precommit(&mut self, label: &Label) -> Result<Prepared, PluginError> {
-        let mut live = self.take(Call::Precommit)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                live.guest.precommit(&mut live.store, label),
-            )
-            .await;
-        self.conclude(Call::Precommit, live, outcome)
+        self.call(Call::Precommit, async |guest, store| {
+            guest.precommit(store, label).await
+        })
+        .await
     }
 
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError> {
@@ -652,14 +634,11 @@ impl SinkInstance for Instance {
     }
 
     async fn commit_all(&mut self, rights: &[CommitCall<'_>]) -> Result<Vec<Verdict>, PluginError> {
-        let mut live = self.take(Call::Commit)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                live.guest.commit_all(&mut live.store, rights),
-            )
-            .await;
-        let verdicts = self.conclude(Call::Commit, live, outcome)?;
+        let verdicts = self
+            .call(Call::Commit, async |guest, store| {
+                guest.commit_all(store, rights).await
+            })
+            .await?;
         if verdicts.len() != rights.len() {
             let message = format!(
                 "its joint commit returned {} verdicts for {} transactions",
@@ -672,14 +651,10 @@ impl SinkInstance for Instance {
     }
 
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError> {
-        let mut live = self.take(Call::Abort)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                live.guest.abort(&mut live.store, right.transaction()),
-            )
-            .await;
-        self.conclude(Call::Abort, live, outcome)
+        self.call(Call::Abort, async |guest, store| {
+            guest.abort(store, right.transaction()).await
+        })
+        .await
     }
 
     fn has_timer(&self) -> bool {
@@ -690,11 +665,8 @@ impl SinkInstance for Instance {
         let Some(timer) = self.timer else {
             return Ok(None);
         };
-        let mut live = self.take(Call::Tick)?;
-        let outcome = self
-            .run(&live.gate.clone(), timer.tick(&mut live.store, last))
-            .await;
-        self.conclude(Call::Tick, live, outcome)
+        self.call(Call::Tick, async |_, store| timer.tick(store, last).await)
+            .await
     }
 
     fn is_alive(&self) -> bool {
