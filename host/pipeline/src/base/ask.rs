@@ -44,7 +44,7 @@ pub(crate) async fn until_answered_or<'a, T>(
         // With a valid lease, ask once even if the time is up.
         tokio::select! {
             biased;
-            ready = lease.ready() => ready.map_err(Stop::from_lease)?,
+            ready = lease.ready() => ready?,
             () = &mut out_of_time => return Ok(None),
         }
         match call().await {

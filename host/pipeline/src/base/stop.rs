@@ -501,6 +501,18 @@ impl Stop {
     }
 }
 
+impl From<LedgerError> for Stop {
+    fn from(error: LedgerError) -> Self {
+        Self::from_ledger(error)
+    }
+}
+
+impl From<LeaseLost> for Stop {
+    fn from(lost: LeaseLost) -> Self {
+        Self::from_lease(lost)
+    }
+}
+
 impl From<ProtocolError> for Stop {
     fn from(error: ProtocolError) -> Self {
         let code = match &error {

@@ -221,7 +221,7 @@ impl Committers {
             Some(calls) => calls.acquire().await.ok(),
             None => None,
         };
-        self.effects.lease.ready().await.map_err(Stop::from_lease)?;
+        self.effects.lease.ready().await?;
         Ok(turn)
     }
 

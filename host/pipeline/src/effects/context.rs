@@ -111,9 +111,7 @@ impl GenerationContext {
             self.ledger
                 .record_attempt(&self.pipeline, self.effects.generation, &record, &aborted)
         };
-        ask::until_answered(&self.effects.lease, &what, send)
-            .await?
-            .map_err(Stop::from_ledger)?;
+        ask::until_answered(&self.effects.lease, &what, send).await??;
         self.effects
             .monitor
             .observe(&Event::AttemptRecorded(&transaction))?;

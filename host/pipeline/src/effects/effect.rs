@@ -156,6 +156,12 @@ pub(crate) enum EffectError {
     Plugin(PluginError),
 }
 
+impl From<Stop> for EffectError {
+    fn from(stop: Stop) -> Self {
+        Self::Forbidden(stop)
+    }
+}
+
 impl EffectError {
     /// Converts an error that happened before the decision.
     pub(crate) fn stop(self, sink: &SinkId) -> Stop {
@@ -195,7 +201,7 @@ impl Effects {
             generation: self.generation,
             attempt,
         };
-        let after = self.before(fill.begin(), Some(event)).await?;
+        let after = self.allow(fill.begin(), Some(event)).await?;
         writer.announce(self.schemas.awaited_by(&transaction.sink));
         let answer = writer.begin(transaction).await;
         faults::point(after);
@@ -208,13 +214,13 @@ impl Effects {
         writer: &mut OpenWriter,
         batch: &Batch,
     ) -> Result<Vec<Rejection>, EffectError> {
-        let after = self.before(fill.invoke(), None).await?;
+        let after = self.allow(fill.invoke(), None).await?;
         let declared = self.schemas.declare(&writer.transaction().sink, batch);
         let batch = declared.as_deref().unwrap_or(batch);
         let renamed = self
             .ids
             .rename(&writer.transaction().sink, batch)
-            .map_err(|error| EffectError::Forbidden(error.into()))?;
+            .map_err(Stop::from)?;
         let answer = writer.invoke(renamed.as_deref().unwrap_or(batch)).await;
         faults::point(after);
         answer
@@ -230,7 +236,7 @@ impl Effects {
         fill: RecordOrigin,
         writer: OpenWriter,
     ) -> Result<(Writer, Prepared), EffectError> {
-        let after = self.before(fill.precommit(), None).await?;
+        let after = self.allow(fill.precommit(), None).await?;
         self.schemas.prepared(&writer.transaction().sink);
         let answer = writer.precommit().await;
         faults::point(after);
@@ -284,7 +290,7 @@ impl Effects {
             .admit_call(&permit.transaction().sink)
             .await;
         let after = self
-            .before(
+            .allow(
                 Effect::Abort,
                 Some(Event::Abort(&permit.transaction().label)),
             )
@@ -299,7 +305,7 @@ impl Effects {
         committer: &mut Committer,
         last: bool,
     ) -> Result<Option<Duration>, EffectError> {
-        let after = self.before(Effect::Tick, None).await?;
+        let after = self.allow(Effect::Tick, None).await?;
         let answer = committer.tick(last).await;
         faults::point(after);
         answer.map_err(EffectError::Plugin)
@@ -311,7 +317,7 @@ impl Effects {
         schemas: Vec<std::sync::Arc<Schema>>,
         request: Request,
     ) -> Result<Outcome, EffectError> {
-        let after = self.before(Effect::Migrate, None).await?;
+        let after = self.allow(Effect::Migrate, None).await?;
         let answer = sink.migrate(schemas, request).await;
         faults::point(after);
         answer.map_err(EffectError::Plugin)
@@ -365,22 +371,12 @@ impl Effects {
         answer
     }
 
-    async fn before(
-        &self,
-        effect: Effect,
-        event: Option<Event<'_>>,
-    ) -> Result<&'static str, EffectError> {
-        self.allow(effect, event)
-            .await
-            .map_err(EffectError::Forbidden)
-    }
-
     /// Waits for the lease, checks with the monitor, passes the first fault point, and returns the
     /// second. The caller must make the call without another await, so that the lease check is
     /// fresh.
     async fn allow(&self, effect: Effect, event: Option<Event<'_>>) -> Result<&'static str, Stop> {
         let [before, after] = effect.points();
-        self.lease.ready().await.map_err(Stop::from_lease)?;
+        self.lease.ready().await?;
         if let Some(event) = event {
             self.monitor.observe(&event)?;
         }
@@ -400,7 +396,10 @@ pub(crate) async fn send(
     sender: &mut Sender,
     call: SendCall<'_>,
 ) -> Result<(), EffectError> {
-    await_lease(lease).await.map_err(EffectError::Forbidden)?;
+    // A Flink worker has no lease.
+    if let Some(lease) = lease {
+        lease.ready().await.map_err(Stop::from_lease)?;
+    }
     between_points(Effect::Send, sender.send(call))
         .await
         .map_err(EffectError::Plugin)
@@ -418,14 +417,6 @@ pub(crate) async fn store_late_letters<T>(write: impl Future<Output = T>) -> T {
 )]
 pub(crate) async fn set_aside(folder: &dyn Folder, name: &str, lines: Bytes) -> io::Result<()> {
     folder.publish(name, lines).await
-}
-
-/// Waits until a host's lease allows a call. A Flink worker has no lease.
-async fn await_lease(lease: Option<&Lease>) -> Result<(), Stop> {
-    match lease {
-        Some(lease) => lease.ready().await.map_err(Stop::from_lease),
-        None => Ok(()),
-    }
 }
 
 /// Writes a spool's mark. This needs no lease, because a mark is true whichever host writes it.

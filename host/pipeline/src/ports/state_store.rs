@@ -55,8 +55,7 @@ pub(crate) async fn retry_while_unavailable<'a, T: Send + 'a>(
         })
     });
     answer
-        .await?
-        .map_err(Stop::from_ledger)?
+        .await??
         .map_err(|error| Stop::state_folder(store, what, &error))
 }
 

@@ -33,12 +33,9 @@ impl NewPipeline<'_> {
                 "the witness file {witness} shows that it has run with another ledger in this place"
             )));
         }
-        for other in ledger.pipelines().await.map_err(Stop::from_ledger)? {
+        for other in ledger.pipelines().await? {
             if !siblings.contains(&other.pipeline)
-                && let Some(facts) = ledger
-                    .peek(&other.pipeline)
-                    .await
-                    .map_err(Stop::from_ledger)?
+                && let Some(facts) = ledger.peek(&other.pipeline).await?
             {
                 self.check_against(&facts)?;
             }
@@ -68,7 +65,7 @@ impl NewPipeline<'_> {
             Ok(None) | Err(_) => return Ok(()),
         };
         for sibling in siblings.iter().filter(|_| !sign.is_own) {
-            let facts = ledger.peek(sibling).await.map_err(Stop::from_ledger)?;
+            let facts = ledger.peek(sibling).await?;
             let mut sinks = facts.iter().flat_map(|facts| &facts.manifest.sinks);
             if sinks.any(|it| it.writes_where(own)) {
                 return Ok(());

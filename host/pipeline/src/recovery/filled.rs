@@ -94,11 +94,7 @@ impl UnfilledTables {
             .endpoints
             .replayed_pipeline()
             .unwrap_or(&context.pipeline);
-        let notes = context
-            .ledger
-            .notes(pipeline)
-            .await
-            .map_err(Stop::from_ledger)?;
+        let notes = context.ledger.notes(pipeline).await?;
         let is_noted = |sink: &mut SinkManifest| {
             sink.also_known_as
                 .iter()

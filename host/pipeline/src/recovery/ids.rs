@@ -69,9 +69,7 @@ pub(crate) async fn open(
     let is_finished = |split: &SplitId| {
         context.finishes_splits && !positions.contains_key(split) && !listed.contains(split)
     };
-    let stored = read_notes(&**ledger, pipeline)
-        .await
-        .map_err(Stop::from_ledger)?;
+    let stored = read_notes(&**ledger, pipeline).await?;
 
     let mut to_compare: BTreeMap<&SplitId, Vec<RecordsToCompare<'_>>> = BTreeMap::new();
     let mut kept = Vec::new();

@@ -32,8 +32,8 @@ pub(crate) async fn settle(
         ..
     } = context;
     let read = || ledger.notes(pipeline);
-    let notes = ask::until_answered(&effects.lease, "the ledger knows these rows", read).await?;
-    let mut notes = notes.map_err(Stop::from_ledger)?;
+    let mut notes =
+        ask::until_answered(&effects.lease, "the ledger knows these rows", read).await??;
     let is_noted = notes
         .iter()
         .any(|it| it.refused_key() == Some(label.as_str()));
@@ -75,8 +75,7 @@ async fn write_notes(
     let ledger = &context.ledger;
     let write = || ledger.write_notes(&context.pipeline, effects.generation, added, removed);
     let what = "the ledger has recorded the rejected rows";
-    let written = ask::until_answered(&effects.lease, what, write).await?;
-    written.map_err(Stop::from_ledger)
+    Ok(ask::until_answered(&effects.lease, what, write).await??)
 }
 
 /// Makes dead letters of the rows, or fails with the question whether to skip them.

@@ -118,8 +118,7 @@ async fn sizes(context: &GenerationContext, lost: &PreparedHandle) -> Result<Vec
         "an operator has requested a rewrite",
         || ledger.notes(pipeline),
     )
-    .await?
-    .map_err(Stop::from_ledger)?;
+    .await??;
     let requested = Bounds {
         records: RewriteNotes::of(&notes, &lost.transaction.label).max_records,
         bytes: None,
@@ -235,11 +234,7 @@ async fn fill(
     mut records: u64,
     is_last: bool,
 ) -> Result<(), EffectError> {
-    while let Some(batch) = held
-        .next(&mut records)
-        .await
-        .map_err(EffectError::Forbidden)?
-    {
+    while let Some(batch) = held.next(&mut records).await? {
         if let Some(rejection) = context
             .effects
             .invoke(RecordOrigin::Again, open, &batch)
@@ -256,8 +251,7 @@ async fn fill(
         }
     }
     if is_last {
-        held.finish().await.map_err(EffectError::Forbidden)
-    } else {
-        Ok(())
+        held.finish().await?;
     }
+    Ok(())
 }

@@ -293,8 +293,7 @@ impl Settling {
             &format!("the ledger has recorded that {label} may be aborted"),
             write,
         )
-        .await?
-        .map_err(Stop::from_ledger)?
+        .await??
         .permit();
         effects.monitor.observe(&Event::Withdrawn(label))?;
         tracing::warn!(

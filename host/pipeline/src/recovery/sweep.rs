@@ -308,9 +308,7 @@ impl Sweep {
                 .ledger
                 .discharge(&facts.pipeline, facts.generation, debt.generation)
         };
-        ask::until_answered(&self.context.effects.lease, &what, send)
-            .await?
-            .map_err(Stop::from_ledger)?;
+        ask::until_answered(&self.context.effects.lease, &what, send).await??;
         self.context
             .effects
             .monitor

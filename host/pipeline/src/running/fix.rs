@@ -45,8 +45,7 @@ pub async fn store(
     facts: &PipelineFacts,
     chunk: FixChunk,
 ) -> Result<(), RewindError> {
-    let history = SchemaHistory::load(&**ledger, &facts.pipeline).await;
-    let mut history = history.map_err(Stop::from_ledger)?;
+    let mut history = SchemaHistory::load(&**ledger, &facts.pipeline).await?;
     let own = history.of_table_mut(&chunk.table);
     own.doubt_table(
         std::slice::from_ref(&chunk.sink),
@@ -57,10 +56,7 @@ pub async fn store(
         after: facts.head.epoch,
         next_records: chunk.next_records,
     });
-    history
-        .save(&**ledger, facts)
-        .await
-        .map_err(Stop::from_ledger)?;
+    history.save(&**ledger, facts).await?;
     set_positions(ledger, lease, facts, &chunk.positions, &BTreeMap::new()).await?;
     let records = Records {
         input: Input {
@@ -70,15 +66,12 @@ pub async fn store(
         before_steps: false,
         is_fix: true,
     };
-    let queue = queue::new(&facts.pipeline, &chunk.sink, &records).map_err(Stop::from)?;
+    let queue = queue::new(&facts.pipeline, &chunk.sink, &records)?;
     let store = ledger.clone().queues();
     let store = store.ok_or_else(|| Stop::internal("the ledger has no queues".to_owned()))?;
     for rows in chunk.rows.chunks(ROWS_PER_WRITE) {
         let records = Vec::from_iter(rows.iter().map(|row| queue::encode(Some(row), None)));
-        store
-            .add(&queue, &records)
-            .await
-            .map_err(Stop::from_ledger)?;
+        store.add(&queue, &records).await?;
     }
     Ok(())
 }
@@ -102,7 +95,7 @@ pub(crate) async fn refuse_while_rows_wait(
     let Some(store) = ledger.clone().queues() else {
         return Ok(());
     };
-    let queues = store.list().await.map_err(Stop::from_ledger)?;
+    let queues = store.list().await?;
     let Some(queue) = queues.iter().find(|queue| is_waiting(queue, pipeline)) else {
         return Ok(());
     };

@@ -70,23 +70,17 @@ impl Moving<'_> {
             pipeline,
             known,
         } = self;
-        lease.ready().await.map_err(Stop::from_lease)?;
+        lease.ready().await?;
         if let Some(facts) = known {
             require_settled(facts)?;
             if facts.undecided_may_exist {
                 // An earlier move was interrupted. It began no transaction, so it must not leave a
                 // pending sweep.
-                ledger
-                    .step_down(pipeline, facts.generation)
-                    .await
-                    .map_err(Stop::from_ledger)?;
+                ledger.step_down(pipeline, facts.generation).await?;
             }
         }
         let seen = known.map_or(Generation(0), |facts| facts.generation);
-        let raised = ledger
-            .raise_generation(pipeline, seen, manifest)
-            .await
-            .map_err(Stop::from_ledger)?;
+        let raised = ledger.raise_generation(pipeline, seen, manifest).await?;
         let generation = raised.get().generation;
         let state = PipelineState::from_facts(raised.get())?;
         let lanes = [(

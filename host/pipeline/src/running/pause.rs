@@ -61,7 +61,7 @@ impl HeldPipeline {
             };
             let (_, never) = shutdown::channel();
             let taken = lease::take(at_once, &never, drop).await;
-            match taken.map_err(Stop::from_ledger)? {
+            match taken? {
                 Taken::Lease { lease, .. } => {
                     let held = Self::take_with_patience(claim, id).await;
                     drop(lease);
@@ -136,9 +136,7 @@ impl HeldPipeline {
         let is_silent = predecessor == Predecessor::Silent;
         // After a failure the lease is left to expire, so that the next holder also knows that a
         // silent process may be alive.
-        held.fence(|facts| is_silent || may_be_alive(facts))
-            .await
-            .map_err(Stop::from_ledger)?;
+        held.fence(|facts| is_silent || may_be_alive(facts)).await?;
         Ok(Some(held))
     }
 
@@ -175,9 +173,9 @@ impl HeldPipeline {
 
 /// Ends a pipeline's pause. If a process holds the pipeline's lease, this waits for that lease.
 pub async fn resume(claim: &Claim, id: &PipelineId) -> Result<(), Stop> {
-    while !claim.ledger.resume(id).await.map_err(Stop::from_ledger)? {
+    while !claim.ledger.resume(id).await? {
         if let Some(held) = HeldPipeline::for_command(claim, id).await?
-            && held.ledger.resume(id).await.map_err(Stop::from_ledger)?
+            && held.ledger.resume(id).await?
         {
             break;
         }
@@ -186,7 +184,7 @@ pub async fn resume(claim: &Claim, id: &PipelineId) -> Result<(), Stop> {
 }
 
 async fn pause_of(ledger: &Arc<dyn Ledger>, id: &PipelineId) -> Result<Option<Pause>, Stop> {
-    Ok(ledger.pauses().await.map_err(Stop::from_ledger)?.remove(id))
+    Ok(ledger.pauses().await?.remove(id))
 }
 
 /// Reads the facts of a pipeline and of its replay queues. Those that have never run have none.

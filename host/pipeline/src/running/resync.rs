@@ -56,9 +56,7 @@ pub async fn resync(
         topics: topics.collect(),
     };
     let table = plan.table.as_deref().unwrap_or_default();
-    let mut history = SchemaHistory::load(&**ledger, &facts.pipeline)
-        .await
-        .map_err(Stop::from_ledger)?;
+    let mut history = SchemaHistory::load(&**ledger, &facts.pipeline).await?;
     let own = history.of_table_mut(table);
     *own = SchemaHistory::of_resync(resync.clone(), facts.head.epoch, plan.now_ms);
     if plan.table.is_some() {
@@ -70,33 +68,20 @@ pub async fn resync(
             next_records: plan.next_records,
         });
     }
-    history
-        .save(&**ledger, facts)
-        .await
-        .map_err(Stop::from_ledger)?;
+    history.save(&**ledger, facts).await?;
     if plan.table.is_none() && !plan.positions.is_empty() {
         set_positions(ledger, lease, facts, &plan.positions, &plan.seeks).await?;
     }
     let only = plan.table.as_ref().map(|_| resync.sinks.as_slice());
-    let facts = ledger
-        .peek(&facts.pipeline)
-        .await
-        .map_err(Stop::from_ledger)?;
+    let facts = ledger.peek(&facts.pipeline).await?;
     let facts =
         facts.ok_or_else(|| Stop::internal("the ledger has lost the pipeline".to_owned()))?;
     // This follows the move, which can reopen dead letters that an earlier rewind had marked.
-    drop_older_records(ledger, &facts, &resync.sinks, only)
-        .await
-        .map_err(Stop::from_ledger)?;
-    filled::forget(&**ledger, &facts, only)
-        .await
-        .map_err(Stop::from_ledger)?;
+    drop_older_records(ledger, &facts, &resync.sinks, only).await?;
+    filled::forget(&**ledger, &facts, only).await?;
     resync.has_offsets = true;
     history.of_table_mut(table).resync = Some(resync);
-    Ok(history
-        .save(&**ledger, &facts)
-        .await
-        .map_err(Stop::from_ledger)?)
+    Ok(history.save(&**ledger, &facts).await?)
 }
 
 /// Empties the pipeline's replay queues, and discards its unresolved dead letters. With `only`, the

@@ -31,9 +31,9 @@ pub enum RewindError {
     Stop(Stop),
 }
 
-impl From<Stop> for RewindError {
-    fn from(stop: Stop) -> Self {
-        Self::Stop(stop)
+impl<E: Into<Stop>> From<E> for RewindError {
+    fn from(error: E) -> Self {
+        Self::Stop(error.into())
     }
 }
 
@@ -49,9 +49,7 @@ pub async fn set_back(
     let planned = rewind(history, to).map_err(RewindError::Cannot)?;
     let decision = record(ledger, lease, history, planned.decision).await?;
     if to == Epoch::GENESIS {
-        skip_replays(ledger, &history.pipeline, None)
-            .await
-            .map_err(Stop::from_ledger)?;
+        skip_replays(ledger, &history.pipeline, None).await?;
     }
     Ok(Rewind {
         decision,
@@ -82,8 +80,7 @@ async fn record(
 ) -> Result<Decision, Stop> {
     let raised = ledger
         .raise_generation(&history.pipeline, history.generation, &history.manifest)
-        .await
-        .map_err(Stop::from_ledger)?;
+        .await?;
     let now = raised.get();
     if now.head != history.head {
         return Err(Stop::fenced(history.head.epoch.next(), now.generation));
@@ -98,26 +95,15 @@ async fn record(
         generation: now.generation,
         ..planned
     };
-    let schemas = SchemaHistory::load(ledger.as_ref(), &history.pipeline).await;
-    let schemas = schemas.map_err(Stop::from_ledger)?;
+    let schemas = SchemaHistory::load(ledger.as_ref(), &history.pipeline).await?;
     if decision.rewound_to == Some(Epoch::GENESIS) {
-        filled::forget(ledger.as_ref(), &history, None)
-            .await
-            .map_err(Stop::from_ledger)?;
-        forget_schemas(ledger.as_ref(), &history)
-            .await
-            .map_err(Stop::from_ledger)?;
+        filled::forget(ledger.as_ref(), &history, None).await?;
+        forget_schemas(ledger.as_ref(), &history).await?;
     }
-    prepare_copies(ledger.as_ref(), &history, &schemas, &decision)
-        .await
-        .map_err(Stop::from_ledger)?;
-    ids::forget(ledger.as_ref(), &history)
-        .await
-        .map_err(Stop::from_ledger)?;
+    prepare_copies(ledger.as_ref(), &history, &schemas, &decision).await?;
+    ids::forget(ledger.as_ref(), &history).await?;
     let mut monitor = Monitor::from_facts(&history);
-    monitor
-        .observe(&Event::DecisionSent(&decision))
-        .map_err(Stop::from)?;
+    monitor.observe(&Event::DecisionSent(&decision))?;
     decide(
         ledger,
         lease,
@@ -125,9 +111,7 @@ async fn record(
         &decision,
     )
     .await?;
-    monitor
-        .observe(&Event::DecisionMade(&decision))
-        .map_err(Stop::from)?;
+    monitor.observe(&Event::DecisionMade(&decision))?;
     if let Err(error) = ledger
         .step_down(&history.pipeline, history.generation)
         .await
@@ -200,20 +184,13 @@ pub async fn start_over(
     if history.head.epoch != Epoch::GENESIS {
         set_back(ledger, lease, history, Epoch::GENESIS).await?;
     }
-    let Some(facts) = ledger
-        .peek(&history.pipeline)
-        .await
-        .map_err(Stop::from_ledger)?
-    else {
+    let Some(facts) = ledger.peek(&history.pipeline).await? else {
         return Ok(());
     };
-    ids::forget(ledger.as_ref(), &facts)
-        .await
-        .map_err(Stop::from_ledger)?;
+    ids::forget(ledger.as_ref(), &facts).await?;
     Ok(ledger
         .save_scan_state(&facts.pipeline, facts.generation, &[], true)
-        .await
-        .map_err(Stop::from_ledger)?)
+        .await?)
 }
 
 /// Drops the replayed records that still wait, because the source gives them again.

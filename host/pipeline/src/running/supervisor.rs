@@ -358,11 +358,7 @@ impl Supervisor {
 
     /// Reads the pipeline's obligations. Returns `None` if the ledger does not know the pipeline.
     async fn owed(&self) -> Result<Option<Owed>, Stop> {
-        let facts = self
-            .ledger
-            .peek(&self.id)
-            .await
-            .map_err(Stop::from_ledger)?;
+        let facts = self.ledger.peek(&self.id).await?;
         Ok(facts
             .map(|facts| Owed::of(&facts, &Times::default()))
             .transpose()?)
@@ -414,8 +410,8 @@ impl Supervisor {
     async fn generation(&mut self, purpose: GenerationPurpose) -> Result<GenerationEnd, Stop> {
         let ledger = self.ledger.clone();
         let withdraws = purpose == GenerationPurpose::Run;
-        let answers = questions::at_start(&*ledger, &self.id, &self.pipeline.settings, withdraws);
-        let answers = answers.await.map_err(Stop::from_ledger)?;
+        let answers =
+            questions::at_start(&*ledger, &self.id, &self.pipeline.settings, withdraws).await?;
         if let Some(route) = &mut self.pipeline.settings.route {
             for table in answers.endings_after(questions::LEFT_OUT_TABLE) {
                 if route.skip.insert(table.to_owned()) {
@@ -431,7 +427,7 @@ impl Supervisor {
         if stop.code == LEDGER_IS_OLDER {
             tokio::select! {
                 biased;
-                ready = self.lease.ready() => ready.map_err(Stop::from_lease)?,
+                ready = self.lease.ready() => ready?,
                 () = self.shutdown.wait() => {}
             }
         }

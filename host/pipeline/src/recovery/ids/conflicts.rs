@@ -42,8 +42,7 @@ pub(crate) async fn refuse(context: &GenerationContext, listed: &[SplitId]) -> R
     for other in context.endpoints.id_conflicts() {
         let Some(facts) = ledger
             .peek(other)
-            .await
-            .map_err(Stop::from_ledger)?
+            .await?
             .filter(|facts| !facts.manifest.past.own_ids)
         else {
             continue;

@@ -236,10 +236,7 @@ impl Decisions {
             ledger.decide(decision, &self.unwritten)
         })
         .await?;
-        let decided = match answer
-            .ok_or_else(|| Stop::outcome_unknown(decision.epoch))?
-            .map_err(Stop::from_ledger)?
-        {
+        let decided = match answer.ok_or_else(|| Stop::outcome_unknown(decision.epoch))?? {
             Decided::Made(decided) => decided,
             Decided::Refused { generation, .. } => {
                 effects.monitor.observe(&Event::DecisionRefused(decision))?;

@@ -30,13 +30,8 @@ pub(super) async fn trackers(
     }
     let replayed = setup.endpoints.replayed_pipeline();
     let pipeline = replayed.unwrap_or(setup.pipeline);
-    let stored = setup
-        .ledger
-        .schema_history(pipeline)
-        .await
-        .map_err(Stop::from_ledger)?;
-    let mut history =
-        SchemaHistory::from_stored(pipeline, stored.as_deref()).map_err(Stop::from_ledger)?;
+    let stored = setup.ledger.schema_history(pipeline).await?;
+    let mut history = SchemaHistory::from_stored(pipeline, stored.as_deref())?;
     if replayed.is_none() {
         publish(&setup.progress, &history);
     }
@@ -169,10 +164,7 @@ async fn write_history(context: &GenerationContext) -> Result<(), Stop> {
     let unavailable = || LedgerError::Unavailable {
         message: "the pipeline was stopped before its schemas were recorded".to_owned(),
     };
-    written
-        .await?
-        .unwrap_or_else(|| Err(unavailable()))
-        .map_err(Stop::from_ledger)?;
+    written.await?.unwrap_or_else(|| Err(unavailable()))?;
     publish(&context.progress, &history);
     Ok(())
 }

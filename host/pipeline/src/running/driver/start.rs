@@ -49,12 +49,8 @@ impl<'a> Driver<'a> {
         mut setup: GenerationSetup<'a>,
         requests: &'a mut CheckpointRequests,
     ) -> Result<Self, Stop> {
-        setup.lease.ready().await.map_err(Stop::from_lease)?;
-        let known = setup
-            .ledger
-            .peek(setup.pipeline)
-            .await
-            .map_err(Stop::from_ledger)?;
+        setup.lease.ready().await?;
+        let known = setup.ledger.peek(setup.pipeline).await?;
         let tables = tables::add_sinks(&mut setup, known.as_ref()).await?;
         let notes = Arc::new(NoteCache::new(setup.ledger.clone(), setup.pipeline.clone()));
         let adapters = adapt_sinks(&mut setup, notes.clone())?;
@@ -71,8 +67,7 @@ impl<'a> Driver<'a> {
         try_new_addresses(&setup, known.as_ref(), &manifest).await?;
         let facts = raise(&mut setup, known, manifest).await?;
         let times = read_times(&setup).await;
-        let stored_notes = setup.ledger.notes(setup.pipeline).await;
-        let stored_notes = stored_notes.map_err(Stop::from_ledger)?;
+        let stored_notes = setup.ledger.notes(setup.pipeline).await?;
         setup.progress.update(|progress| {
             progress.set_manifest(&facts.get().manifest);
             progress.recall(facts.get(), &stored_notes, &times);
@@ -84,11 +79,7 @@ impl<'a> Driver<'a> {
             noted: noted(&stored_notes, &state),
             quiet_at: setup.quiet_times.all_quiet_at(facts.get()),
         };
-        let scan_state = setup
-            .ledger
-            .scan_state(setup.pipeline)
-            .await
-            .map_err(Stop::from_ledger)?;
+        let scan_state = setup.ledger.scan_state(setup.pipeline).await?;
         if state.head().epoch == Epoch::GENESIS {
             // Only `weir reset` stores an empty scan state.
             let was_reset = scan_state.as_ref().is_some_and(Vec::is_empty);
@@ -106,10 +97,7 @@ impl<'a> Driver<'a> {
         tracing::info!(pipeline = %setup.pipeline, %generation, last_checkpoint = %decided, pending_commits = state.unconfirmed().count(), "generation raised");
         warn_of_short_lifetimes(&setup, &facts.get().manifest, &opened.profiles);
         if facts.get().manifest.sinks.iter().any(deferred::is_deferred) {
-            notes
-                .load(generation, decided)
-                .await
-                .map_err(Stop::from_ledger)?;
+            notes.load(generation, decided).await?;
         }
         if let Some(spools) = &spools {
             spools.clean(&state, generation).await;
@@ -228,8 +216,7 @@ async fn recall_finished(setup: &mut GenerationSetup<'_>) -> Result<(), Stop> {
         let mut page = setup
             .ledger
             .finished(setup.pipeline, after.as_ref())
-            .await
-            .map_err(Stop::from_ledger)?;
+            .await?;
         setup
             .source
             .recall_finished(&page)

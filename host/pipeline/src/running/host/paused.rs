@@ -57,7 +57,7 @@ impl PauseWatcher {
     ) -> Result<Option<Self>, Stop> {
         let what = "a pipeline is paused";
         let first = ask::until_answered_or(lease, what, shutdown.wait(), || ledger.pauses());
-        let Some(first) = first.await?.transpose().map_err(Stop::from_ledger)? else {
+        let Some(first) = first.await?.transpose()? else {
             return Ok(None);
         };
         let pauses = Arc::new(Observed::new(first));
@@ -206,7 +206,7 @@ impl PausedPipeline {
     /// Releases the pipeline if it is not released yet, and tries once to finish its transactions.
     /// Returns whether nothing is left to do.
     async fn attempt(&mut self) -> Result<bool, Stop> {
-        let Some(pause) = self.pause().await.map_err(Stop::from_ledger)? else {
+        let Some(pause) = self.pause().await? else {
             return Ok(true);
         };
         if pause.is_released && !pause.is_held_by_host && self.show_pending().await?.is_empty() {
@@ -254,7 +254,7 @@ impl PausedPipeline {
                 stop.log(&id);
             }
             self.needs_operator |= result.is_err_and(|stop| stop.then == Then::EndPipeline);
-            let after = held.ledger.peek(&id).await.map_err(Stop::from_ledger)?;
+            let after = held.ledger.peek(&id).await?;
             let generation = after.map_or(facts.generation, |after| after.generation);
             let member = Member {
                 generation,
@@ -286,11 +286,10 @@ impl PausedPipeline {
             return Ok(pending);
         }
         let ledger = self.claim.ledger.clone();
-        let all = facts_of(&ledger, &self.id).await;
-        for member in all.map_err(Stop::from_ledger)? {
+        for member in facts_of(&ledger, &self.id).await? {
             let facts = &member.facts;
             let id = &facts.pipeline;
-            let times = ledger.times(id).await.map_err(Stop::from_ledger)?;
+            let times = ledger.times(id).await?;
             let is_pending = !Owed::of(facts, &times)?.is_nothing();
             if is_pending || *id == self.id || self.members.contains_key(id) {
                 let state = PipelineState::from_facts(facts)?;

@@ -96,7 +96,7 @@ impl Host {
         let what = "the ledger has recorded the configuration";
         let write = || self.ledger.write_configurations(&self.holder, &bytes);
         let written = ask::until_answered_or(lease, what, shutdown.wait(), write).await?;
-        Ok(written.transpose().map_err(Stop::from_ledger)?.is_some())
+        Ok(written.transpose()?.is_some())
     }
 
     /// Returns `None` if a shutdown is requested while the ledger does not respond.
@@ -108,7 +108,7 @@ impl Host {
         let what = "the configuration has been replaced";
         let read = || self.ledger.configurations();
         let stored = ask::until_answered_or(lease, what, shutdown.wait(), read).await?;
-        Ok(stored.transpose().map_err(Stop::from_ledger)?.map(parse))
+        Ok(stored.transpose()?.map(parse))
     }
 
     fn selected(&self, pipelines: &Pipelines) -> BTreeSet<PipelineId> {

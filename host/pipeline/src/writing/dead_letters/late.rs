@@ -127,9 +127,7 @@ impl LateLetterStore {
         };
         let write = || self.ledger.store_late_letters(pipeline, generation, &late);
         let what = format!("the ledger has stored the dead letters of {key}");
-        effect::store_late_letters(ask::until_answered(&self.lease, &what, write))
-            .await?
-            .map_err(Stop::from_ledger)?;
+        effect::store_late_letters(ask::until_answered(&self.lease, &what, write)).await??;
         if let Some(limits) = &self.limits {
             limits.decided(count(records), clock::now());
         }

@@ -51,7 +51,7 @@ where
             .and_then(|decision| decision.state.as_deref().cloned())
             .unwrap_or_default()
     };
-    let Some(facts) = peek().await.map_err(Stop::from_ledger)? else {
+    let Some(facts) = peek().await? else {
         return Ok(());
     };
     let state = state_in(&facts);
@@ -67,12 +67,7 @@ where
     };
     // The running host may have removed the file since the first read. That host's store then has a
     // newer file.
-    let now = peek()
-        .await
-        .map_err(Stop::from_ledger)?
-        .as_ref()
-        .map(state_in)
-        .unwrap_or_default();
+    let now = peek().await?.as_ref().map(state_in).unwrap_or_default();
     let is_behind = listed
         .iter()
         .filter_map(|name| FileName::parse(name))

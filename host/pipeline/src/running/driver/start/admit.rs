@@ -48,7 +48,7 @@ impl Driver<'_> {
         } = &*context;
         // The source's marks so far are older than the new tables' records.
         migrate::save(&context).await?;
-        effects.lease.ready().await.map_err(Stop::from_lease)?;
+        effects.lease.ready().await?;
         let names = router.memory.lock().new_tables.clone();
         let checked = tokio::select! {
             biased;
@@ -61,7 +61,7 @@ impl Driver<'_> {
         let what = format!("the ledger has recorded the new tables of pipeline {pipeline}");
         let write = || ledger.extend_manifest(pipeline, effects.generation, &checked.manifest);
         match ask::until_answered_or(&effects.lease, &what, shutdown.wait(), write).await? {
-            Some(written) => written.map_err(Stop::from_ledger)?,
+            Some(written) => written?,
             None => return Ok(false),
         }
         tracing::info!(%pipeline, tables = ?names, "routing to new tables");

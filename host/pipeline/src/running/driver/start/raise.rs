@@ -31,8 +31,7 @@ pub(super) async fn raise(
         .as_ref()
         .filter(|_| setup.ledger.lacks_witness(setup.pipeline))
     {
-        let times = setup.ledger.times(setup.pipeline).await;
-        let times = times.map_err(Stop::from_ledger)?;
+        let times = setup.ledger.times(setup.pipeline).await?;
         restored::check_without_witness(facts, &manifest.sinks, &times, &setup.answers)?;
     }
     give_up(setup, &changes).await?;
@@ -51,7 +50,7 @@ pub(super) async fn raise(
         manifest.after_silence = setup.quiet_times.may_be_alive(facts);
     }
     let seen = known.map_or(Generation(0), |facts| facts.generation);
-    setup.lease.ready().await.map_err(Stop::from_lease)?;
+    setup.lease.ready().await?;
     setup
         .ledger
         .raise_generation(setup.pipeline, seen, &manifest)
@@ -103,12 +102,11 @@ async fn remove_passwords(
     let Some(name) = names.values().next() else {
         return Ok(());
     };
-    setup.lease.ready().await.map_err(Stop::from_lease)?;
+    setup.lease.ready().await?;
     setup
         .ledger
         .replace_names(setup.pipeline, facts.generation, &names)
-        .await
-        .map_err(Stop::from_ledger)?;
+        .await?;
     tracing::warn!(
         pipeline = %setup.pipeline,
         "removed a password from the ledger, where it was part of the target's name {name}. \
@@ -204,16 +202,12 @@ async fn give_up(setup: &GenerationSetup<'_>, changes: &Changes) -> Result<(), S
         let text = ObligationText(obligation);
         tracing::info!(pipeline = %setup.pipeline, "given up, as an operator has answered: {text}");
         if let Owed::Commit { label, .. } = &obligation.owed {
-            setup.lease.ready().await.map_err(Stop::from_lease)?;
+            setup.lease.ready().await?;
             let resolution = Resolution {
                 label: label.clone(),
                 answer: Answer::Committed,
             };
-            setup
-                .ledger
-                .resolve(setup.pipeline, &resolution)
-                .await
-                .map_err(Stop::from_ledger)?;
+            setup.ledger.resolve(setup.pipeline, &resolution).await?;
         }
     }
     Ok(())

@@ -21,8 +21,7 @@ pub(super) async fn add_sinks(
     }
     let mut tables = match setup.endpoints.replayed_pipeline() {
         Some(replayed) => {
-            let facts = setup.ledger.peek(replayed).await;
-            let facts = facts.map_err(Stop::from_ledger)?.into_iter();
+            let facts = setup.ledger.peek(replayed).await?.into_iter();
             BTreeSet::from_iter(facts.flat_map(|it| it.manifest.past.tables.into_values()))
         }
         None => known.map_or_else(BTreeSet::new, |facts| {
