@@ -27,7 +27,7 @@ pub(crate) async fn until_answered<'a, T>(
     call: impl FnMut() -> LedgerCall<'a, T>,
 ) -> Result<Result<T, LedgerError>, Stop> {
     let answer = until_answered_or(lease, what, std::future::pending(), call).await?;
-    answer.ok_or_else(|| Stop::internal("a wait without a deadline timed out".to_owned()))
+    answer.ok_or_else(|| Stop::internal("a wait without a deadline timed out"))
 }
 
 /// Like [`until_answered`], but returns `None` (outcome unknown) after `out_of_time`. A running

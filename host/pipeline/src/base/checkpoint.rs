@@ -210,7 +210,7 @@ mod tests {
     #[tokio::test]
     async fn a_failure_is_told_and_the_end_of_the_pipeline_too() {
         let (answer, mut failing) = receiver().await;
-        failing.failed(&Stop::internal("test".to_owned()));
+        failing.failed(&Stop::internal("test"));
         assert!(
             matches!(answer.await.unwrap(), Err(CheckpointError::Failed(why)) if why.contains("test"))
         );

@@ -17,8 +17,8 @@ use crate::base::codes;
 use crate::base::lease::LeaseLost;
 use crate::base::spooled::is_spooled;
 
-/// The consequence of a [`Stop`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The consequence of a [`Stop`], from the least severe to the most severe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Then {
     /// The pipeline restarts from the last decision, under its restart policy.
     Restart,
@@ -29,7 +29,8 @@ pub enum Then {
 }
 
 /// An error that stops a pipeline's generation, with its consequence.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message} [{code}]")]
 pub struct Stop {
     /// The error code, which `weir explain <code>` describes.
     pub code: Code,
@@ -44,14 +45,6 @@ pub struct Stop {
     /// The decision with which an operator can let the pipeline continue.
     pub question: Option<Box<Question>>,
 }
-
-impl fmt::Display for Stop {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} [{}]", self.message, self.code)
-    }
-}
-
-impl std::error::Error for Stop {}
 
 impl Stop {
     /// Logs that this error has stopped `pipeline`.
@@ -69,6 +62,11 @@ impl Stop {
             sink: None,
             question: None,
         }
+    }
+
+    /// Creates a stop that ends the pipeline, and needs an operator.
+    pub(crate) fn end_pipeline(code: Code, message: String) -> Self {
+        Self::new(code, Then::EndPipeline, message)
     }
 
     /// Adds the question that an operator can answer to continue.
@@ -91,15 +89,7 @@ impl Stop {
     /// Returns the more severe of two stops, or `self` if they are equal. Ending the host outranks
     /// ending the pipeline, which outranks a restart.
     pub(crate) fn more_severe(self, other: Option<Self>) -> Self {
-        let severity = |stop: &Self| match stop.then {
-            Then::Restart => 0,
-            Then::EndPipeline => 1,
-            Then::EndHost => 2,
-        };
-        match other {
-            Some(other) if severity(&other) > severity(&self) => other,
-            _ => self,
-        }
+        other.filter(|other| other.then > self.then).unwrap_or(self)
     }
 
     /// Whether all commits and aborts must wait for an operator.
@@ -150,10 +140,9 @@ impl Stop {
     }
 
     /// The stop for a bug in the host.
-    pub fn internal(message: String) -> Self {
-        Self::new(
+    pub fn internal(message: impl fmt::Display) -> Self {
+        Self::end_pipeline(
             codes::INTERNAL,
-            Then::EndPipeline,
             format!("{message}; this is a bug in the host, please report it"),
         )
     }
@@ -166,9 +155,8 @@ impl Stop {
             Retry::Never => Then::EndPipeline,
         };
         if error.call() == Call::Begin && error.code() == plugin_codes::PLUGIN_CONFLICT {
-            return Self::new(
+            return Self::end_pipeline(
                 ledger_codes::LEDGER_IS_OLDER,
-                Then::EndPipeline,
                 format!(
                     "sink {sink}: the target already knows a label that this ledger never used: \
                      {error}. The ledger is older than the target: it is a restored copy, or it \
@@ -257,7 +245,7 @@ impl Stop {
             "sink {sink} permanently rejects {record}: {reason}. {advice}, and \
              start Weir again"
         );
-        Self::new(codes::RECORD_REJECTED, Then::EndPipeline, message).of_sink(sink)
+        Self::end_pipeline(codes::RECORD_REJECTED, message).of_sink(sink)
     }
 
     /// The stop for a target that keeps losing a transaction after repeated repairs.
@@ -271,9 +259,8 @@ impl Stop {
                 "something at the target drops prepared transactions before they can be committed"
             }
         };
-        Self::new(
+        Self::end_pipeline(
             codes::TRANSACTION_LOST,
-            Then::EndPipeline,
             format!(
                 "sink {} lost the records of epoch {} again, most recently in transaction {}, \
                  after they were rewritten {repairs} times: {cause}",
@@ -284,9 +271,8 @@ impl Stop {
 
     /// The stop for records that must be read again, but that the source no longer has.
     pub(crate) fn range_gone(slice: &Slice, place: &str, error: &SourceError) -> Self {
-        Self::new(
+        Self::end_pipeline(
             codes::RANGE_GONE,
-            Then::EndPipeline,
             format!(
                 "{} have to be read again, and the source no longer has them: {} [{}]. Restore \
                  the original contents of {}, or write those records to the target by hand",
@@ -315,9 +301,8 @@ impl Stop {
         } else {
             "their bytes differ".to_owned()
         };
-        Self::new(
+        Self::end_pipeline(
             codes::RANGE_CHANGED,
-            Then::EndPipeline,
             format!(
                 "{} have to be read again, but they have changed: {differ} (EO-8). Restore the \
                  original contents of {}",
@@ -334,9 +319,8 @@ impl Stop {
         record: u64,
         reason: &str,
     ) -> Self {
-        Self::new(
+        Self::end_pipeline(
             codes::RECORD_REJECTED,
-            Then::EndPipeline,
             format!(
                 "sink {sink} now rejects record {record} of split {split}, which it accepted \
                  before its transaction was lost: {reason}. The record belongs to a completed \
@@ -373,9 +357,8 @@ impl Stop {
 
     /// The stop for a target that cannot say whether a decided transaction is visible.
     pub(crate) fn unknown(transaction: &Transaction) -> Self {
-        Self::new(
+        Self::end_pipeline(
             codes::TRANSACTION_UNKNOWN,
-            Then::EndPipeline,
             format!(
                 "sink {} no longer remembers transaction {} of epoch {}, whose checkpoint has \
                  completed: check in the target whether its records are visible",
@@ -400,9 +383,8 @@ impl Stop {
 
     /// The stop for a target that shows a transaction which this ledger never decided.
     pub(crate) fn ledger_is_older(transaction: &Transaction) -> Self {
-        Self::new(
+        Self::end_pipeline(
             ledger_codes::LEDGER_IS_OLDER,
-            Then::EndPipeline,
             format!(
                 "sink {} has committed transaction {} of epoch {}, for which this ledger has no \
                  completed checkpoint. The ledger is older than the target: it is a restored \
@@ -522,17 +504,13 @@ impl From<ProtocolError> for Stop {
             ProtocolError::DecisionTooLarge { .. } => codes::DECISION_TOO_LARGE,
             _ => ledger_codes::INVARIANT_VIOLATED,
         };
-        Self::new(code, Then::EndPipeline, error.to_string())
+        Self::end_pipeline(code, error.to_string())
     }
 }
 
 impl From<Violation> for Stop {
     fn from(violation: Violation) -> Self {
-        Self::new(
-            ledger_codes::INVARIANT_VIOLATED,
-            Then::EndPipeline,
-            violation.to_string(),
-        )
+        Self::end_pipeline(ledger_codes::INVARIANT_VIOLATED, violation.to_string())
     }
 }
 

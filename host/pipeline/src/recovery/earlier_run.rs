@@ -7,7 +7,7 @@ use weir_protocol::{Epoch, Manifest, PipelineFacts, PipelineId, PipelineState, R
 use weir_records::source::Source;
 
 use crate::base::codes;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::ports::endpoints::Sink;
 
 /// A pipeline of which the ledger knows nothing.
@@ -109,6 +109,6 @@ impl Stop {
             "the ledger has no checkpoint of this pipeline, but {sign}. If the ledger was lost or \
              the pipeline was renamed, restore the ledger or the name"
         );
-        Self::new(codes::EARLIER_RUN, Then::EndPipeline, message).asking(Question::earlier_run())
+        Self::end_pipeline(codes::EARLIER_RUN, message).asking(Question::earlier_run())
     }
 }

@@ -18,7 +18,7 @@ use weir_protocol::{Epoch, Hash, PipelineFacts, PipelineId, Positions, SinkId, S
 
 use crate::base::{codes, questions};
 
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 use compare::RecordComparison;
 
@@ -308,5 +308,5 @@ fn stop(fact: &str, mut lines: Vec<String>, undo: &str) -> Stop {
         "{fact}{lines}\n  If the record numbers have shifted, some records would be overwritten \
          by others, and some would be duplicated. Nothing was written.{undo}"
     );
-    Stop::new(codes::RECORD_IDS_CHANGED, Then::EndPipeline, message).asking(questions::about_ids())
+    Stop::end_pipeline(codes::RECORD_IDS_CHANGED, message).asking(questions::about_ids())
 }

@@ -13,7 +13,7 @@ use weir_records::source::{Source, describe_slices};
 
 use crate::base::codes;
 use crate::base::settings::{DEAD_LETTER_SINK, Settings};
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::base::target_names::clean;
 use crate::recovery::ids::conflicts::has_own_ids;
 
@@ -135,7 +135,7 @@ impl Changes {
             "Weir continues with the next records. The earlier records that the message names stay \
              missing in that target.",
         );
-        Some(Stop::new(codes::SINK_GAP, Then::EndPipeline, message).asking(question))
+        Some(Stop::end_pipeline(codes::SINK_GAP, message).asking(question))
     }
 
     /// The sinks that would miss records.
@@ -166,7 +166,7 @@ fn mixed_windows(
     );
     let effect = "Weir continues, and the rows of the open windows mix old and new values.";
     let question = Question::about([event]).choice(ACCEPT, effect);
-    Some(Stop::new(codes::WINDOW_CHANGED, Then::EndPipeline, message).asking(question))
+    Some(Stop::end_pipeline(codes::WINDOW_CHANGED, message).asking(question))
 }
 
 impl MissedRecords {

@@ -91,7 +91,7 @@ async fn store_letters(
             rows.describe(label),
             rows.place
         );
-        Stop::new(codes::ROWS_REFUSED, Then::EndPipeline, message).asking(rows.question(label))
+        Stop::end_pipeline(codes::ROWS_REFUSED, message).asking(rows.question(label))
     };
     let store = LateLetterStore {
         ledger: context.ledger.clone(),

@@ -12,7 +12,7 @@ use weir_protocol::{Epoch, Manifest, PipelineFacts, SinkManifest};
 
 use crate::base::codes;
 use crate::base::spooled::is_deferred;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 
 /// The time since the ledger's last write, which bounds the age of a restored copy. Returns `None`
 /// if the time is usual or unknown. Call it before this process raises a generation.
@@ -93,7 +93,7 @@ pub(crate) fn check_without_witness(
         "Weir continues after epoch {epoch}. If a newer ledger has delivered more records, they \
          are duplicated."
     );
-    let stop = Stop::new(codes::LEDGER_MAY_BE_OLDER, Then::EndPipeline, message);
+    let stop = Stop::end_pipeline(codes::LEDGER_MAY_BE_OLDER, message);
     Err(stop.asking(Question::about([event]).choice(ACCEPT, effect)))
 }
 

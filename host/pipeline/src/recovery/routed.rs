@@ -9,7 +9,7 @@ use weir_protocol::{Manifest, PipelineFacts, SinkId};
 
 use crate::base::codes;
 use crate::base::settings::Settings;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 
 /// The tables of the last manifest that still need sinks. A table that the pipeline no longer
 /// writes keeps them until its commits and aborts are finished or given up.
@@ -87,5 +87,5 @@ pub fn same_table(one: &str, other: &str, place: &str) -> Stop {
         "the records name the tables {one} and {other}, which may both be written to {place}. \
          Give them clearly different names in a `map` step, or leave one out with `route.skip`"
     );
-    Stop::new(codes::ROUTE_SAME_TABLE, Then::EndPipeline, message)
+    Stop::end_pipeline(codes::ROUTE_SAME_TABLE, message)
 }

@@ -193,7 +193,7 @@ impl Sweeper {
             return std::future::pending().await;
         }
         let report = self.reports.recv().await.ok_or_else(|| {
-            Stop::internal("the task that aborts leftover transactions has ended".to_owned())
+            Stop::internal("the task that aborts leftover transactions has ended")
         })??;
         match &report {
             SweepReport::FirstPass => self.has_passed_once = true,

@@ -8,7 +8,7 @@ use weir_protocol::decide::{Obligation, Owed, Unsettled};
 use weir_protocol::question::{Question, SKIP};
 
 use crate::base::codes;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::status::owed::{self, OwedTransaction};
 
 impl Stop {
@@ -41,7 +41,7 @@ impl Stop {
             "earlier runs left transactions that Weir cannot commit or abort with this \
              configuration:{owed}\n  What to do:{ways}"
         );
-        Self::new(codes::UNSETTLED_OBLIGATIONS, Then::EndPipeline, message).or_give_up(obligations)
+        Self::end_pipeline(codes::UNSETTLED_OBLIGATIONS, message).or_give_up(obligations)
     }
 
     /// Adds the question whether to give up these obligations, if any of them can be given up.
@@ -59,11 +59,7 @@ impl Stop {
 
     /// The stop for a pipeline that still owes commits, but is missing from the configuration.
     pub(crate) fn missing(missing: &MissingPipelineText<'_>) -> Self {
-        Self::new(
-            codes::UNSETTLED_OBLIGATIONS,
-            Then::EndPipeline,
-            missing.to_string(),
-        )
+        Self::end_pipeline(codes::UNSETTLED_OBLIGATIONS, missing.to_string())
     }
 }
 

@@ -68,7 +68,7 @@ pub async fn store(
     };
     let queue = queue::new(&facts.pipeline, &chunk.sink, &records)?;
     let store = ledger.clone().queues();
-    let store = store.ok_or_else(|| Stop::internal("the ledger has no queues".to_owned()))?;
+    let store = store.ok_or_else(|| Stop::internal("the ledger has no queues"))?;
     for rows in chunk.rows.chunks(ROWS_PER_WRITE) {
         let records = Vec::from_iter(rows.iter().map(|row| queue::encode(Some(row), None)));
         store.add(&queue, &records).await?;

@@ -13,7 +13,7 @@ use weir_protocol::{
 
 use crate::base::codes;
 use crate::base::lease::Lease;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::running::rewind::decide;
 
 /// Refuses a pipeline whose ledger holds work that only a host can finish.
@@ -40,11 +40,7 @@ pub fn require_settled(facts: &PipelineFacts) -> Result<(), Stop> {
     } else {
         return Ok(());
     };
-    Err(Stop::new(
-        codes::MOVE_NOT_POSSIBLE,
-        Then::EndPipeline,
-        message,
-    ))
+    Err(Stop::end_pipeline(codes::MOVE_NOT_POSSIBLE, message))
 }
 
 /// A pipeline that moves to or from Flink, as the holder of the lease has read it.
@@ -123,6 +119,6 @@ impl Stop {
              time. Remove it from this host's configuration. To move it back, run `flink stop`, \
              and then `weir flink revert {pipeline} --savepoint PATH`"
         );
-        Self::new(codes::PIPELINE_MOVED, Then::EndPipeline, message)
+        Self::end_pipeline(codes::PIPELINE_MOVED, message)
     }
 }

@@ -10,7 +10,7 @@ use weir_protocol::{Manifest, PipelineFacts, PipelineId};
 
 use crate::base::lease::{self, Claim, LEASE_PERIOD, Lease, Predecessor, Taken, Wait};
 use crate::base::shutdown::{self, Shutdown};
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::base::{clock, codes};
 use crate::ports::queue::QueueSource;
 
@@ -219,7 +219,7 @@ impl Stop {
              running it. Check that host's log. If the host is frozen or gone, start `weir run`, \
              which takes over and completes the pause"
         );
-        Self::new(codes::PAUSE_INCOMPLETE, Then::EndPipeline, message)
+        Self::end_pipeline(codes::PAUSE_INCOMPLETE, message)
     }
 
     fn pipeline_busy(id: &PipelineId, other: Option<&Holder>) -> Self {
@@ -228,6 +228,6 @@ impl Stop {
             "{other} is working on the paused pipeline {id}. Wait until that command has ended, \
              and repeat this one"
         );
-        Self::new(codes::PIPELINE_BUSY, Then::EndPipeline, message)
+        Self::end_pipeline(codes::PIPELINE_BUSY, message)
     }
 }

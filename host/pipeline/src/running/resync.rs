@@ -74,8 +74,7 @@ pub async fn resync(
     }
     let only = plan.table.as_ref().map(|_| resync.sinks.as_slice());
     let facts = ledger.peek(&facts.pipeline).await?;
-    let facts =
-        facts.ok_or_else(|| Stop::internal("the ledger has lost the pipeline".to_owned()))?;
+    let facts = facts.ok_or_else(|| Stop::internal("the ledger has lost the pipeline"))?;
     // This follows the move, which can reopen dead letters that an earlier rewind had marked.
     drop_older_records(ledger, &facts, &resync.sinks, only).await?;
     filled::forget(&**ledger, &facts, only).await?;

@@ -67,9 +67,10 @@ impl<'a, P: RightToCommit<AfterFailure = P>> CommitRetry<'a, P> {
     /// transaction as lost, a permanent error counts as `unknown`. For a spool every error does,
     /// because a part that is too large may get no answer at all.
     pub(crate) async fn next(&mut self) -> Result<AttemptResult, Stop> {
-        let permit = self.permit.take().ok_or_else(|| {
-            Stop::internal("a commit permit was used up without an outcome".to_owned())
-        })?;
+        let permit = self
+            .permit
+            .take()
+            .ok_or_else(|| Stop::internal("a commit permit was used up without an outcome"))?;
         let transaction = permit.transaction().clone();
         let is_spooled = permit.format() == PARTS_FORMAT;
         if let Some(pause) = self.pause {

@@ -8,7 +8,7 @@ use weir_protocol::{Manifest, PipelineFacts, PipelineState, SplitId};
 
 use crate::base::codes;
 use crate::base::settings::{RecordIds, Settings};
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 
 /// Whether the record ids that idempotent sinks see include the pipeline's name. `facts` is `None`
@@ -59,11 +59,7 @@ pub(crate) async fn refuse(context: &GenerationContext, listed: &[SplitId]) -> R
                  each other there. {}",
                 codes::RECORD_IDS_SHARED.remedy
             );
-            return Err(Stop::new(
-                codes::RECORD_IDS_SHARED,
-                Then::EndPipeline,
-                message,
-            ));
+            return Err(Stop::end_pipeline(codes::RECORD_IDS_SHARED, message));
         }
     }
     Ok(())

@@ -16,7 +16,7 @@ use weir_steps::RECORDS_BEFORE_QUESTION;
 
 use crate::base::letter_limits::LetterCount;
 use crate::base::spooled::is_spooled;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::base::{ask, clock, codes};
 use crate::effects::context::GenerationContext;
 use crate::writing::dead_letters;
@@ -368,5 +368,5 @@ fn refuse_missing_fields(context: &GenerationContext, epoch: Epoch) -> Result<()
     }
     let message = format!("{}. Check the spelling and the case", missing.join("; "));
     let question = Question::about_missing_fields(missing);
-    Err(Stop::new(codes::FIELD_MISSING, Then::EndPipeline, message).asking(question))
+    Err(Stop::end_pipeline(codes::FIELD_MISSING, message).asking(question))
 }

@@ -118,9 +118,9 @@ impl Deliveries {
     }
 
     fn committed_first(&mut self) -> Result<&mut CommittedFirst, Stop> {
-        self.undecided.as_mut().ok_or_else(|| {
-            Stop::internal("a commit has ended, and no epoch waits for it".to_owned())
-        })
+        self.undecided
+            .as_mut()
+            .ok_or_else(|| Stop::internal("a commit has ended, and no epoch waits for it"))
     }
 
     /// Aborts an undecided transaction that its target lost or forgot, and prepares its records

@@ -138,7 +138,7 @@ impl Lanes {
                 }
             },
         };
-        match report.ok_or_else(|| Stop::internal("every lane has ended".to_owned()))? {
+        match report.ok_or_else(|| Stop::internal("every lane has ended"))? {
             LaneReport::AtBarrier(lane, epoch, part) => {
                 if let Some(preparing) = self
                     .preparing

@@ -7,7 +7,7 @@ use weir_protocol::{Epoch, PipelineFacts, PipelineState, SinkId};
 use weir_records::migration::{Applied, CopyMark, Outcome, Request};
 
 use crate::base::schema_history::{NewSchema, PendingMigration, SchemaHistory};
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::base::{ask, codes};
 use crate::effects::commit::OpenedCommitters;
 use crate::effects::context::GenerationContext;
@@ -44,11 +44,7 @@ pub(super) async fn trackers(
             "`weir resync` was interrupted, so pipeline {pipeline} could write older events to \
              its new tables; run `weir resync {pipeline}{flag}{table}` again"
         );
-        return Err(Stop::new(
-            codes::RESYNC_INCOMPLETE,
-            Then::EndPipeline,
-            message,
-        ));
+        return Err(Stop::end_pipeline(codes::RESYNC_INCOMPLETE, message));
     }
     if setup.purpose == GenerationPurpose::Run && replayed.is_none() {
         fix::refuse_while_rows_wait(&setup.ledger, pipeline).await?;
@@ -134,12 +130,7 @@ async fn take_marks(context: &GenerationContext) -> Result<(), Stop> {
     );
     let question =
         Question::about(asked.iter().filter_map(|it| it.event.clone())).choice(SKIP, effect);
-    Err(Stop::new(
-        codes::TABLE_STATEMENT,
-        Then::EndPipeline,
-        first.reason.clone(),
-    )
-    .asking(question))
+    Err(Stop::end_pipeline(codes::TABLE_STATEMENT, first.reason.clone()).asking(question))
 }
 
 async fn write_history(context: &GenerationContext) -> Result<(), Stop> {
@@ -315,7 +306,7 @@ async fn migrate_sink(
             pending.stop = Some(message.clone());
             copies.change(|history| history.pending = Some(pending.clone()));
             save(context).await?;
-            Err(Stop::new(codes::MIGRATION_UNCLEAR, Then::EndPipeline, message).of_sink(sink))
+            Err(Stop::end_pipeline(codes::MIGRATION_UNCLEAR, message).of_sink(sink))
         }
     }
 }

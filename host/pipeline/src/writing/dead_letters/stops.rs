@@ -5,15 +5,14 @@ use weir_records::{Cause, codes as plugin_codes};
 
 use super::{MAX_LETTER_BYTES, MAX_LETTERS};
 use crate::base::codes;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 
 impl Stop {
     /// The stop for more dead letters than the configuration allows. `shown` describes the first
     /// few.
     pub(crate) fn too_many_letters(what: &str, shown: &str) -> Self {
-        Self::new(
+        Self::end_pipeline(
             codes::DEAD_LETTER_THRESHOLD,
-            Then::EndPipeline,
             format!(
                 "{what}, so the checkpoint of this epoch does not complete. Fix the records or \
                  the sinks, or raise the limit. The first dead letters:{shown}"
@@ -32,15 +31,14 @@ impl Stop {
         );
         Self {
             cause: Some(Cause::EpochTooLarge),
-            ..Self::new(codes::DEAD_LETTER_LIMIT, Then::EndPipeline, message)
+            ..Self::end_pipeline(codes::DEAD_LETTER_LIMIT, message)
         }
     }
 
     /// The stop for a dead letter that the dead-letter sink itself rejects.
     pub fn letter_rejected(sink: &SinkId, place: &str, record: u64, reason: &str) -> Self {
-        Self::new(
+        Self::end_pipeline(
             codes::RECORD_REJECTED,
-            Then::EndPipeline,
             format!(
                 "sink {sink} permanently rejects the dead letter of record {record} of {place}: \
                  {reason}. Weir has no other place for this record, so the checkpoint does not \
@@ -52,9 +50,8 @@ impl Stop {
 
     /// The stop for a search for refused records that has reached its limit.
     pub(crate) fn narrow_limit(sink: &SinkId, limit: &str, found: &str) -> Self {
-        Self::new(
+        Self::end_pipeline(
             codes::NARROW_LIMIT,
-            Then::EndPipeline,
             format!(
                 "sink {sink}: its target rejects so many of the epoch's records that the search \
                  for them has reached its limit ({limit}), so the checkpoint does not complete. \
@@ -66,9 +63,8 @@ impl Stop {
 
     /// The stop for a target that refuses some records together, but accepts each of them alone.
     pub(crate) fn refused_together(sink: &SinkId, records: &str, words: &str) -> Self {
-        Self::new(
+        Self::end_pipeline(
             plugin_codes::PLUGIN_BAD_DATA,
-            Then::EndPipeline,
             format!(
                 "sink {sink}: its target rejects these records together, but accepts them in \
                  separate, smaller transactions: {words}\n    the transaction held {records}; \

@@ -109,9 +109,7 @@ impl WindowMerger {
             Ok(())
         };
         let ended = AssertUnwindSafe(work).catch_unwind().await;
-        if let Err(stop) =
-            ended.unwrap_or_else(|_| Err(Stop::internal("the window panicked".to_owned())))
-        {
+        if let Err(stop) = ended.unwrap_or_else(|_| Err(Stop::internal("the window panicked"))) {
             let _ = reports.send(LaneReport::Failed(stop)).await;
         }
     }

@@ -24,7 +24,7 @@ impl Stop {
         let effect = "Weir closes the oldest windows early. If the input is not sorted by time, \
                       their further records are late, and are missing from the results.";
         let question = Question::about([CLOSES_EARLY.to_owned()]).choice(ACCEPT, effect);
-        Self::new(codes::STATE_TOO_LARGE, Then::EndPipeline, message).asking(question)
+        Self::end_pipeline(codes::STATE_TOO_LARGE, message).asking(question)
     }
 
     pub(super) fn state_gone(
@@ -39,7 +39,7 @@ impl Stop {
              the state with `weir copy-state {pipeline} --from FOLDER` (or `--from ledger`)",
             store.describe()
         );
-        Self::new(codes::STATE_GONE, Then::EndPipeline, message)
+        Self::end_pipeline(codes::STATE_GONE, message)
     }
 
     /// Succeeds if this error is permanent, and an operator has answered to discard the state.
@@ -71,7 +71,7 @@ impl Stop {
              {}",
             state.definition
         );
-        Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
+        Self::end_pipeline(codes::WINDOW_CHANGED, message)
     }
 
     pub(super) fn zone_changed(pipeline: &PipelineId, start: &str) -> Self {
@@ -80,7 +80,7 @@ impl Stop {
              starts at {start} any more. Run `weir close {pipeline}` with the version of Weir \
              that opened the window, and then start this version"
         );
-        Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
+        Self::end_pipeline(codes::WINDOW_CHANGED, message)
     }
 
     /// The stop for a lost transaction from before the window was added. The sinks now expect the
@@ -91,7 +91,7 @@ impl Stop {
             "sink {sink} lost transaction {label}, which was written before the window was added. \
              Start the pipeline once without the `window` step to repair the transaction"
         );
-        Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
+        Self::end_pipeline(codes::WINDOW_CHANGED, message)
     }
 
     /// The stop for a lost transaction of a window that was removed. The source cannot read a
@@ -102,7 +102,7 @@ impl Stop {
             "sink {sink} lost transaction {label} of the removed window. Start the pipeline once \
              with the `window` step to repair the transaction"
         );
-        Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
+        Self::end_pipeline(codes::WINDOW_CHANGED, message)
     }
 
     pub(super) fn state_too_large(pipeline: &PipelineId, found: &str, limit: u64) -> Self {
@@ -111,7 +111,7 @@ impl Stop {
              close {pipeline}` and then use shorter windows or fewer keys. After `weir close`, \
              records of those windows that are still unread count as late"
         );
-        Self::new(codes::STATE_TOO_LARGE, Then::EndPipeline, message)
+        Self::end_pipeline(codes::STATE_TOO_LARGE, message)
     }
 
     pub(super) fn state_is_newer(store: &dyn StateStore, file: &FileName, head: Epoch) -> Self {
@@ -122,10 +122,6 @@ impl Stop {
              state files of epochs after {head}",
             store.describe()
         );
-        Self::new(
-            weir_ledger::codes::LEDGER_IS_OLDER,
-            Then::EndPipeline,
-            message,
-        )
+        Self::end_pipeline(weir_ledger::codes::LEDGER_IS_OLDER, message)
     }
 }

@@ -6,7 +6,7 @@ use weir_protocol::PipelineFacts;
 use weir_steps::route::SinkTables;
 
 use crate::base::codes;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::recovery::routed::{known_tables, same_table};
 use crate::running::driver::{GenerationPurpose, GenerationSetup};
 
@@ -54,11 +54,7 @@ pub(super) async fn add_sinks(
     if setup.endpoints.replayed_pipeline().is_some() && of_sinks.is_empty() {
         let message = "the pipeline no longer writes the table of these replayed dead letters. \
                        Restore that table's sink, and remove the table from `route.skip`";
-        return Err(Stop::new(
-            codes::ROUTE_MISSING,
-            Then::EndPipeline,
-            message.to_owned(),
-        ));
+        return Err(Stop::end_pipeline(codes::ROUTE_MISSING, message.to_owned()));
     }
     setup.route_memory.lock().tables.clone_from(&of_sinks);
     Ok(of_sinks)
