@@ -11,6 +11,7 @@ pub mod letter_limits;
 
 pub(crate) mod epoch_limit;
 pub(crate) mod growing_map;
+pub(crate) mod mutex;
 pub(crate) mod observed;
 pub mod questions;
 pub mod schema_history;

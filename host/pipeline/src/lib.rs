@@ -66,6 +66,7 @@
 //! | | `growing_map` | lets a running generation get further sinks |
 //! | | `contact` | measures how long a ledger or a source has not responded |
 //! | | `clock`, `observed`, `faults` | let tests control time, wake-ups and crashes |
+//! | | `mutex` | is a lock that a panic does not poison |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 

@@ -342,7 +342,7 @@ impl Source for KafkaSource {
             self.shared.state().take_decided(known)?;
             refresh::first_refresh(&self.shared, known.is_empty()).await?;
             self.note_partitions();
-            let is_watched = crate::tasks::lock(&self.readers.decoder.truncates.copies).is_some();
+            let is_watched = lock(&self.readers.decoder.truncates.copies).is_some();
             if is_watched && !self.shared.config.has_rows_in_lines() {
                 self.watch_connectors().await;
             }
@@ -437,7 +437,7 @@ impl Source for KafkaSource {
     }
 
     fn watch_changes(&self, copies: CopiedTables) {
-        *crate::tasks::lock(&self.readers.decoder.truncates.copies) = Some(copies);
+        *lock(&self.readers.decoder.truncates.copies) = Some(copies);
     }
 
     fn waiting_truncate(&self) -> Option<WaitingTruncate> {

@@ -1,11 +1,12 @@
 //! Carries checkpoint requests to a pipeline's driver, and its answers back.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
 use weir_protocol::{Epoch, PipelineId};
 
+use crate::base::mutex::Mutex;
 use crate::base::stop::Stop;
 
 /// The capacity of a pipeline's request channel. Further callers wait until there is space.
@@ -91,12 +92,12 @@ impl Checkpoints {
 
     /// The pipelines that accept checkpoint requests.
     pub fn pipelines(&self) -> Vec<PipelineId> {
-        self.lock().keys().cloned().collect()
+        self.queues.lock().keys().cloned().collect()
     }
 
     /// Returns the request receiver for a pipeline that starts now.
     pub(crate) fn receiver(&self, pipeline: &PipelineId) -> CheckpointRequests {
-        let mut queues = self.lock();
+        let mut queues = self.queues.lock();
         queues
             .get_mut(pipeline)
             .and_then(|queue| queue.receiver.take())
@@ -114,11 +115,7 @@ impl Checkpoints {
     }
 
     pub(crate) fn remove(&self, pipeline: &PipelineId) {
-        self.lock().remove(pipeline);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<PipelineId, RequestQueue>> {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queues.lock().remove(pipeline);
     }
 
     /// Ends the pipeline's epoch now, and waits until every sink has confirmed all records read so
@@ -126,6 +123,7 @@ impl Checkpoints {
     /// dropped.
     pub async fn checkpoint(&self, pipeline: &PipelineId) -> Result<Epoch, CheckpointError> {
         let receiver = self
+            .queues
             .lock()
             .get(pipeline)
             .map(|queue| queue.sender.clone())

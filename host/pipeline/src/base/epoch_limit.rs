@@ -1,7 +1,7 @@
 //! The limit on an epoch's records after a sink has found one too large. It outlives a generation.
 //! It also grows again, because the cause often passes, as at the end of a backfill.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use crate::base::mutex::Mutex;
 
 /// The lowest limit on an epoch's records that Weir sets by itself.
 const SHORTEST_EPOCH: u64 = 500;
@@ -24,7 +24,7 @@ struct LimitState {
 impl AdaptiveEpochLimit {
     /// The current limit on an epoch's records: the lower of the adaptive and the configured limit.
     pub(crate) fn records(&self, configured: Option<u64>) -> Option<u64> {
-        self.lock().records.into_iter().chain(configured).min()
+        self.0.lock().records.into_iter().chain(configured).min()
     }
 
     /// Halves the limit after an epoch of at most `read` records was too large. Returns the new
@@ -39,7 +39,7 @@ impl AdaptiveEpochLimit {
         if most < SHORTEST_EPOCH {
             return None;
         }
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         *state = LimitState {
             records: Some(most),
             setbacks: state.setbacks + u32::from(state.has_grown),
@@ -49,7 +49,7 @@ impl AdaptiveEpochLimit {
     }
 
     pub(crate) fn epoch_ended(&self, records: u64) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let Some(limit) = state.records.filter(|limit| records >= *limit) else {
             return;
         };
@@ -62,10 +62,6 @@ impl AdaptiveEpochLimit {
                 ..*state
             };
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, LimitState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

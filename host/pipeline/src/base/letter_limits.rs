@@ -1,11 +1,13 @@
 //! Limits on dead letters, counted over a time window across the generations of this process.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 use weir_protocol::{Decision, Lane};
+
+use crate::base::mutex::Mutex;
 
 /// The approximate maximum number of buckets in the limits' time window, however many epochs it
 /// has.
@@ -152,7 +154,7 @@ impl Limits {
 
 impl Recent {
     fn within(&self, window: Duration, now: Instant) -> LetterCount {
-        let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.0.lock();
         while buckets
             .front()
             .is_some_and(|bucket| now.saturating_duration_since(bucket.since) > window)
@@ -165,7 +167,7 @@ impl Recent {
     }
 
     fn add(&self, epoch: LetterCount, window: Duration, now: Instant) {
-        let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.0.lock();
         match buckets.back_mut() {
             Some(bucket) if now.saturating_duration_since(bucket.since) < window / MAX_BUCKETS => {
                 bucket.counted = bucket.counted.and(epoch)
@@ -261,6 +263,6 @@ mod tests {
                 .within(allowed.window, start + Duration::from_secs(100)),
             counted(100_000, 100_000)
         );
-        assert!(allowed.recent.0.lock().unwrap().len() <= MAX_BUCKETS as usize + 1);
+        assert!(allowed.recent.0.lock().len() <= MAX_BUCKETS as usize + 1);
     }
 }

@@ -1,9 +1,9 @@
 //! A value whose changes tasks can wait for. tokio's `watch` wakes tasks in random order. This type
 //! wakes them in arrival order, which keeps the simulation deterministic.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use tokio::sync::Notify;
+
+use crate::base::mutex::Mutex;
 
 /// A shared value that tasks can read, change and wait for.
 #[derive(Debug, Default)]
@@ -22,11 +22,11 @@ impl<T> Observed<T> {
 
     /// Applies `see` to the current value.
     pub(crate) fn see<R>(&self, see: impl FnOnce(&T) -> R) -> R {
-        see(&self.lock())
+        see(&self.value.lock())
     }
 
     pub(crate) fn change(&self, change: impl FnOnce(&mut T)) {
-        change(&mut self.lock());
+        change(&mut self.value.lock());
         self.changed.notify_waiters();
     }
 
@@ -35,14 +35,10 @@ impl<T> Observed<T> {
         loop {
             // Subscribe before reading, so that no change is missed.
             let changed = self.changed.notified();
-            if let Some(seen) = see(&self.lock()) {
+            if let Some(seen) = see(&self.value.lock()) {
                 return seen;
             }
             changed.await;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, T> {
-        self.value.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

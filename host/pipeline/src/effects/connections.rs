@@ -3,10 +3,9 @@
 //! keep the other lanes from releasing theirs.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Mutex;
 use tokio::time::Instant;
 use weir_protocol::{Epoch, PipelineState, SinkId, Transaction};
 use weir_records::Cause;
@@ -15,6 +14,7 @@ use weir_records::sink::PARTS_FORMAT;
 use crate::base::clock;
 use crate::base::codes::TRANSACTION_LIMIT;
 use crate::base::growing_map::GrowingMap;
+use crate::base::mutex::Mutex;
 use crate::base::stop::{Stop, Then};
 use crate::effects::router::{Router, TABLES_AT_ONCE};
 use crate::ports::endpoints::Sink;
@@ -28,12 +28,12 @@ const TURN: Duration = Duration::from_secs(2);
 pub(crate) struct ConnectionShare {
     servers: GrowingMap<SinkId, Arc<Server>>,
     /// By address, each server to which epochs write, and the number of their sinks there.
-    writers: std::sync::Mutex<BTreeMap<String, (Arc<Server>, u32)>>,
+    writers: Mutex<BTreeMap<String, (Arc<Server>, u32)>>,
     lanes: u32,
     is_routed: bool,
     /// The connections of the open epoch, and when they were taken.
-    held: Mutex<Option<(Vec<Connections>, Instant)>>,
-    transactions: std::sync::Mutex<Vec<EpochTransactions>>,
+    held: tokio::sync::Mutex<Option<(Vec<Connections>, Instant)>>,
+    transactions: Mutex<Vec<EpochTransactions>>,
 }
 
 /// The transactions that an epoch may have open at one server, until they are committed.
@@ -52,7 +52,7 @@ impl ConnectionShare {
             writers: Default::default(),
             lanes,
             is_routed,
-            held: Mutex::default(),
+            held: Default::default(),
             transactions: Default::default(),
         }
     }
@@ -71,7 +71,7 @@ impl ConnectionShare {
     }
 
     fn add_writer(&self, server: &Arc<Server>) {
-        let mut writers = lock(&self.writers);
+        let mut writers = self.writers.lock();
         let entry = writers.entry(server.address.clone());
         entry.or_insert_with(|| (server.clone(), 0)).1 += 1;
     }
@@ -79,7 +79,7 @@ impl ConnectionShare {
     /// Whether epochs must take turns at any server. In that case, an epoch begins only when the
     /// previous one has ended.
     pub(crate) fn is_rationed(&self) -> bool {
-        let writers = lock(&self.writers);
+        let writers = self.writers.lock();
         writers.values().any(|(server, _)| server.is_rationed())
     }
 
@@ -92,7 +92,7 @@ impl ConnectionShare {
         if held.is_some() {
             return;
         }
-        let writers = Vec::from_iter(lock(&self.writers).values().cloned());
+        let writers = Vec::from_iter(self.writers.lock().values().cloned());
         let (mut connections, mut transactions) = (Vec::new(), Vec::new());
         for (server, sinks) in writers {
             // A lane of a routed pipeline writes a few tables at a time, and then its dead letters.
@@ -107,7 +107,7 @@ impl ConnectionShare {
                 prepared: None,
             });
         }
-        lock(&self.transactions).extend(transactions);
+        self.transactions.lock().extend(transactions);
         *held = Some((connections, clock::now()));
     }
 
@@ -115,7 +115,7 @@ impl ConnectionShare {
     pub(crate) fn release_epoch(&self, epoch: Epoch) {
         if let Ok(mut held) = self.held.try_lock() {
             *held = None;
-            for open in lock(&self.transactions).iter_mut() {
+            for open in self.transactions.lock().iter_mut() {
                 open.prepared.get_or_insert(epoch);
             }
         }
@@ -125,7 +125,7 @@ impl ConnectionShare {
     /// pipeline that `owes_repairs` gives back all: a repair needs a connection, and the epochs that
     /// wait for these slots may hold every one.
     pub(crate) fn release_committed(&self, state: &PipelineState, owes_repairs: bool) {
-        lock(&self.transactions).retain(|open| {
+        self.transactions.lock().retain(|open| {
             let is_its_own = |Transaction { sink, epoch, .. }: &Transaction| {
                 let server = self.servers.get(sink);
                 Some(*epoch) <= open.prepared
@@ -150,7 +150,7 @@ impl ConnectionShare {
         };
         let mut is_alone = true;
         if let Some(server) = sink.and_then(|sink| sink.server()) {
-            let all = lock(&self.transactions);
+            let all = self.transactions.lock();
             let own = all.iter().rfind(|it| Arc::ptr_eq(&it.server, &server));
             let slots = own.map(|it| &it.slots);
             is_alone = slots.is_none_or(TakenSlots::are_alone);
@@ -195,7 +195,7 @@ impl ConnectionShare {
 
     /// Whether the epoch should end now, because other pipelines wait for its connections.
     pub(crate) fn must_give_way(&self) -> bool {
-        lock(&self.writers).values().any(|(it, _)| it.is_awaited())
+        self.writers.lock().values().any(|(it, _)| it.is_awaited())
             && self
                 .held_since()
                 .is_some_and(|since| clock::now() >= since + TURN)
@@ -208,10 +208,6 @@ impl ConnectionShare {
     pub(crate) async fn admit_call(&self, sink: &SinkId) -> Connections {
         self.servers.get(sink)?.admit_call().await
     }
-}
-
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The context that the driver, the lanes, the repairs and the sweep of one generation share.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use weir_ledger::Ledger;
 use weir_protocol::invariants::Event;
@@ -16,6 +16,7 @@ use weir_steps::Inputs;
 use crate::base::ask;
 use crate::base::epoch_limit::AdaptiveEpochLimit;
 use crate::base::growing_map::GrowingMap;
+use crate::base::mutex::Mutex;
 use crate::base::settings::Settings;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::Stop;
@@ -67,12 +68,11 @@ pub(crate) struct GenerationContext {
 impl GenerationContext {
     /// The manifest that the ledger has for this generation.
     pub(crate) fn manifest(&self) -> Arc<Manifest> {
-        let manifest = self.manifest.lock();
-        manifest.unwrap_or_else(PoisonError::into_inner).clone()
+        self.manifest.lock().clone()
     }
 
     pub(crate) fn set_manifest(&self, manifest: Manifest) {
-        *self.manifest.lock().unwrap_or_else(PoisonError::into_inner) = manifest.into();
+        *self.manifest.lock() = manifest.into();
     }
 
     /// Whether a lane's records must reach the sinks in the order of their splits.

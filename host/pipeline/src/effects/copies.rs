@@ -3,7 +3,7 @@
 //! docs/internals/design/migrations.md has the protocol.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use weir_protocol::SinkId;
 use weir_protocol::question::AnsweredEvents;
@@ -14,6 +14,7 @@ use weir_records::schema::Schema;
 use weir_steps::route::SinkTables;
 
 use crate::base::growing_map::GrowingMap;
+use crate::base::mutex::Mutex;
 use crate::base::schema_history::{DoubtOrigin, NewSchema, SchemaHistory, StoredSchema};
 
 /// The most entries in each cache. A full cache is cleared.
@@ -72,7 +73,7 @@ impl CopyTrackers {
                     ..TrackerState::default()
                 }),
             };
-            let later_doubts = &mut self.lock_later_doubts().0;
+            let later_doubts = &mut self.later_doubts.lock().0;
             let of_all = later_doubts.get("").filter(|_| stored.is_none()).cloned();
             if let Some(reason) = later_doubts.remove(&table).or(of_all) {
                 tracker.change(|it| it.doubt_table(&tracker.sinks, DoubtOrigin::Events, &reason));
@@ -133,28 +134,22 @@ impl CopyTrackers {
                 .into_iter()
                 .filter(|name| self.of_table(name).is_none())
             {
-                let (doubts, is_unsaved) = &mut *self.lock_later_doubts();
+                let (doubts, is_unsaved) = &mut *self.later_doubts.lock();
                 *is_unsaved |= doubts.insert(name, mark.reason.clone()).is_none();
             }
         }
     }
 
-    fn lock_later_doubts(&self) -> MutexGuard<'_, (BTreeMap<String, String>, bool)> {
-        self.later_doubts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the pipeline's history if it has changed since the last call. The caller must save
     /// it.
     pub(crate) fn take_unsaved(&self) -> Option<SchemaHistory> {
-        let mut has_changed = std::mem::take(&mut self.lock_later_doubts().1);
+        let mut has_changed = std::mem::take(&mut self.later_doubts.lock().1);
         for tracker in self.all() {
-            has_changed |= std::mem::take(&mut tracker.lock().is_unsaved);
+            has_changed |= std::mem::take(&mut tracker.state.lock().is_unsaved);
         }
         has_changed.then(|| {
             let mut whole = self.stored.clone();
-            whole.later_doubts.clone_from(&self.lock_later_doubts().0);
+            whole.later_doubts.clone_from(&self.later_doubts.lock().0);
             for tracker in self.all() {
                 *whole.of_table_mut(&tracker.table) = tracker.read(SchemaHistory::clone);
             }
@@ -223,7 +218,7 @@ impl CopyTracker {
             .schema_at(index)
             .filter(|it| !it.details().is_key_only)?;
         let record = batch.number(index);
-        let state = &mut *self.lock();
+        let state = &mut *self.state.lock();
         let Some(version) = state.version_of(schema) else {
             return Some(NewSchema {
                 table: self.table.clone(),
@@ -260,7 +255,7 @@ impl CopyTracker {
 
     /// A replayed dead letter has no schema, but it has all the fields of one.
     fn replayed_with_current_names(&self, sink: &SinkId, batch: &Batch) -> Option<Batch> {
-        let history = &self.lock().history;
+        let history = &self.state.lock().history;
         if !history.has_new_names() {
             return None;
         }
@@ -279,7 +274,7 @@ impl CopyTracker {
         if !self.sinks.contains(sink) {
             return None;
         }
-        let state = &mut *self.lock();
+        let state = &mut *self.state.lock();
         if let Some(known) = state
             .translations
             .get(&schema.id())
@@ -297,19 +292,15 @@ impl CopyTracker {
     }
 
     pub(crate) fn read<T>(&self, read: impl FnOnce(&SchemaHistory) -> T) -> T {
-        read(&self.lock().history)
+        read(&self.state.lock().history)
     }
 
     pub(crate) fn change(&self, change: impl FnOnce(&mut SchemaHistory)) {
-        let state = &mut *self.lock();
+        let state = &mut *self.state.lock();
         change(&mut state.history);
         state.is_unsaved = true;
         state.versions.clear();
         state.translations.clear();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, TrackerState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use twox_hash::XxHash3_64;
 use weir_protocol::notes::SentRecords;
 use weir_protocol::{Decision, PipelineId, ProtocolError, SinkId, SplitId};
 use weir_records::Batch;
+
+use crate::base::mutex::Mutex;
 
 /// The hash of one record's number and value. The batch must have `ends`.
 pub(crate) fn hash(batch: &Batch, index: u32) -> u64 {
@@ -74,7 +75,8 @@ impl RecordIdTracker {
 
     /// Tracks a batch as sent. Call this before the sinks get the batch, which must have `ends`.
     pub(crate) fn sending(&self, batch: &Batch) {
-        self.lock()
+        self.undecided
+            .lock()
             .entry(batch.split.clone())
             .or_default()
             .extend(sent(batch, 0..batch.count));
@@ -82,7 +84,7 @@ impl RecordIdTracker {
 
     /// Stops tracking the refused records of the last batch, because a user may correct them.
     pub(crate) fn refused(&self, batch: &Batch, indexes: BTreeSet<u32>) {
-        let mut undecided = self.lock();
+        let mut undecided = self.undecided.lock();
         let Some(all) = undecided.get_mut(&batch.split) else {
             return;
         };
@@ -95,7 +97,7 @@ impl RecordIdTracker {
     }
 
     pub(crate) fn decided(&self, decision: &Decision) {
-        let mut undecided = self.lock();
+        let mut undecided = self.undecided.lock();
         for slice in decision.prepared().flat_map(|handle| &handle.slices) {
             if let Some(all) = undecided.get_mut(&slice.split) {
                 all.retain(|sent| sent.end > slice.end());
@@ -107,7 +109,7 @@ impl RecordIdTracker {
     /// Takes the sent records that no decision covers. Adjacent ranges are merged.
     pub(crate) fn take_undecided(&self) -> Vec<(SplitId, SentRecords)> {
         let mut joined: Vec<(SplitId, SentRecords)> = Vec::new();
-        for (split, all) in std::mem::take(&mut *self.lock()) {
+        for (split, all) in std::mem::take(&mut *self.undecided.lock()) {
             for next in all {
                 match joined.last_mut() {
                     Some((of, last)) if *of == split && last.end == next.first => {
@@ -119,12 +121,6 @@ impl RecordIdTracker {
             }
         }
         joined
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SplitId, VecDeque<SentRecords>>> {
-        self.undecided
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 

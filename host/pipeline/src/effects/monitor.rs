@@ -1,9 +1,11 @@
 //! The invariants' monitor, shared by everything that acts for one generation.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use weir_protocol::invariants::{Event, Monitor, Violation};
 use weir_protocol::{AbortPermit, PipelineFacts, Transaction};
+
+use crate::base::mutex::Mutex;
 
 /// Reports each action to the monitor in advance, so that a violation stops the pipeline first.
 #[derive(Clone, Debug)]
@@ -17,25 +19,16 @@ impl SharedMonitor {
 
     /// See [`Monitor::observe`].
     pub(crate) fn observe(&self, event: &Event<'_>) -> Result<(), Violation> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .observe(event)
+        self.0.lock().observe(event)
     }
 
     /// See [`Monitor::give_up`].
     pub(crate) fn give_up(&self, transaction: &Transaction) -> Result<AbortPermit, Violation> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .give_up(transaction)
+        self.0.lock().give_up(transaction)
     }
 
     /// See [`Monitor::finish`].
     pub(crate) fn finish(&self) -> Result<(), Violation> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .finish()
+        self.0.lock().finish()
     }
 }

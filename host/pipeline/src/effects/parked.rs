@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -11,6 +10,7 @@ use weir_protocol::{Lane, SplitId};
 use weir_records::schema::Fit;
 
 use crate::base::clock;
+use crate::base::mutex::Mutex;
 use crate::base::schema_history::NewSchema;
 use crate::effects::schemas::BatchShape;
 
@@ -55,7 +55,7 @@ impl ParkedSplits {
     /// Records how a split's next batch fits the sinks' tables. Returns true if the sinks may get
     /// the batch now, and parks the split otherwise.
     pub(crate) fn pass(&self, split: ParkedSplit) -> bool {
-        let state = &mut *self.lock();
+        let state = &mut *self.state.lock();
         let is_admitted =
             split.migrations.is_empty() && split.shape.is_some() && state.admitted == split.shape;
         let passes = is_admitted || split.fit == Fit::Fits;
@@ -72,7 +72,7 @@ impl ParkedSplits {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.lock().splits.is_empty()
+        self.state.lock().splits.is_empty()
     }
 
     pub(crate) fn is_due(&self) -> bool {
@@ -86,7 +86,7 @@ impl ParkedSplits {
     /// The new schemas for which the splits wait. The list is empty if any split waits for
     /// something else, because that split's records may be older.
     pub(crate) fn migrations(&self) -> Vec<NewSchema> {
-        let splits = &self.lock().splits;
+        let splits = &self.state.lock().splits;
         if splits.iter().any(|split| split.migrations.is_empty()) {
             return Vec::new();
         }
@@ -95,7 +95,7 @@ impl ParkedSplits {
 
     /// The timestamp up to which [`ParkedSplits::migrations`] has the new schemas of all splits.
     pub(crate) fn checked_until(&self) -> i64 {
-        let state = self.lock();
+        let state = self.state.lock();
         let of_splits = state.splits.iter().map(|it| it.checked_until);
         let all = of_splits.chain(state.passed.values().copied());
         all.min().unwrap_or(i64::MAX)
@@ -105,7 +105,7 @@ impl ParkedSplits {
     /// Returns true when the lane thereby passes the oldest migration, which then need not wait for
     /// the lane's newer records.
     pub(crate) fn note_read_until(&self, lane: Lane, timestamp: i64) -> bool {
-        let state = &mut *self.lock();
+        let state = &mut *self.state.lock();
         let migrations = state.splits.iter().flat_map(|it| &it.migrations);
         let oldest = migrations.map(|new| new.timestamp).min();
         oldest.is_some_and(|oldest| timestamp > oldest)
@@ -114,13 +114,13 @@ impl ParkedSplits {
 
     /// Whether the splits wait only for migrations, and a lane has passed the oldest one.
     pub(crate) fn is_passed_by(&self, lane: Lane) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         state.passed.contains_key(&lane) && state.splits.iter().all(|it| !it.migrations.is_empty())
     }
 
     /// The splits that have waited for a migration so long that they count as blocked.
     pub(crate) fn blocked(&self) -> Vec<SplitId> {
-        let state = self.lock();
+        let state = self.state.lock();
         let is_long = state
             .since
             .is_some_and(|since| clock::now() >= since + BLOCKED_AFTER);
@@ -133,7 +133,7 @@ impl ParkedSplits {
     /// again. A schema that would stop the pipeline is chosen last. Call this only when all
     /// transactions are confirmed.
     pub(crate) fn admit(&self) -> Vec<ParkedSplit> {
-        let state = &mut *self.lock();
+        let state = &mut *self.state.lock();
         state.admitted = state
             .splits
             .iter()
@@ -148,17 +148,13 @@ impl ParkedSplits {
     }
 
     pub(crate) fn admitted(&self) -> Option<BatchShape> {
-        self.lock().admitted.clone()
+        self.state.lock().admitted.clone()
     }
 
     /// Forgets the admitted schema if a lane has used it. Call this when an epoch is decided,
     /// because a `begin` call has then dealt with that schema.
     pub(crate) fn forget_used(&self) {
-        let state = &mut *self.lock();
+        let state = &mut *self.state.lock();
         state.admitted.take_if(|_| !state.is_unused);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ParkedState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

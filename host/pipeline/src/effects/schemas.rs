@@ -2,7 +2,7 @@
 //! docs/internals/design/schema-evolution.md has the protocol.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use weir_protocol::{Generation, SinkId};
 use weir_records::migration::{NewNames, with_new_names};
@@ -11,6 +11,7 @@ use weir_records::{Batch, Cause, Format, Input, PluginError};
 use weir_steps::{Inputs, Steps};
 
 use crate::base::growing_map::GrowingMap;
+use crate::base::mutex::Mutex;
 use crate::base::settings::DEAD_LETTER_SINK;
 use crate::effects::copies::CopyTrackers;
 
@@ -74,14 +75,16 @@ impl Declared {
 
     /// Returns the records' own schema with the declared types applied.
     pub fn over(&self, own: Option<&Schema>) -> Option<Arc<Schema>> {
-        lock(&self.memo).get(own.unwrap_or(&Schema::default()), |own| {
-            let all = own.with_declared(&self.types);
-            Some(if self.input.format == Format::Csv {
-                schema::of_header(&all, &self.input.columns)
-            } else {
-                all
+        self.memo
+            .lock()
+            .get(own.unwrap_or(&Schema::default()), |own| {
+                let all = own.with_declared(&self.types);
+                Some(if self.input.format == Format::Csv {
+                    schema::of_header(&all, &self.input.columns)
+                } else {
+                    all
+                })
             })
-        })
     }
 
     /// Returns the schema of a CSV file that has its own header, with the declared types applied.
@@ -106,7 +109,7 @@ impl AwaitedSchemas {
     /// Whether a schema was added since the last call of this method.
     pub(crate) fn take_news(&self) -> bool {
         let mut has_new = false;
-        for entry in lock(&self.0).values_mut() {
+        for entry in self.0.lock().values_mut() {
             has_new |= std::mem::take(&mut entry.is_new);
         }
         has_new
@@ -129,7 +132,7 @@ impl OmittedField {
     }
 
     fn removed_from(&self, schema: &Schema) -> Option<Arc<Schema>> {
-        lock(&self.memo).get(schema, |schema| {
+        self.memo.lock().get(schema, |schema| {
             Some(schema.filtered(|name| !self.names.contains_key(name)))
         })
     }
@@ -206,7 +209,7 @@ impl SinkSchemas {
     }
 
     pub(crate) fn awaited_by(&self, sink: &SinkId) -> Vec<Arc<Schema>> {
-        let awaited = lock(&self.awaited.0);
+        let awaited = self.awaited.0.lock();
         let of_sink = awaited
             .iter()
             .filter(|((id, _), _)| id == sink)
@@ -221,7 +224,7 @@ impl SinkSchemas {
             && needs_columns(error)
         {
             let since = self.generation;
-            let mut all = lock(&self.awaited.0);
+            let mut all = self.awaited.0.lock();
             all.entry((sink.clone(), schema.id()))
                 .or_insert(AwaitedSchema {
                     schema,
@@ -235,15 +238,14 @@ impl SinkSchemas {
     /// Forgets the schemas that a sink has awaited since earlier generations. Call this when the
     /// sink prepares a transaction, whose `begin` has seen them.
     pub(crate) fn prepared(&self, sink: &SinkId) {
-        lock(&self.awaited.0).retain(|(id, _), entry| id != sink || entry.since == self.generation);
+        self.awaited
+            .0
+            .lock()
+            .retain(|(id, _), entry| id != sink || entry.since == self.generation);
     }
 }
 
 /// Whether the sink must see the call's schema in its next `begin`.
 pub fn needs_columns(error: &PluginError) -> bool {
     error.known_cause() == Some(Cause::NewColumns)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use weir_protocol::{Generation, Label, PipelineState};
 
 use crate::base::codes;
+use crate::base::mutex::Mutex;
 use crate::base::spooled::is_spooled;
 use crate::effects::effect;
 use crate::ports::folder::Folder;
@@ -40,7 +41,7 @@ impl Spools {
             .filter(|handle| is_spooled(handle))
             .map(|handle| handle.transaction.label.clone())
             .collect();
-        self.lock().extend(owed.iter().cloned());
+        self.labels.lock().extend(owed.iter().cloned());
         let names = self
             .folder
             .list()
@@ -59,14 +60,14 @@ impl Spools {
 
     /// Registers a transaction that is about to get a spool.
     pub(crate) fn add(&self, label: &Label) {
-        self.lock().insert(label.clone());
+        self.labels.lock().insert(label.clone());
     }
 
     /// Removes the files of transactions whose confirmation or replacement is in the ledger. The
     /// labels may belong to any sink, including one without spools.
     pub(crate) async fn remove_settled(&self, labels: Vec<Label>) {
         for label in labels {
-            let has_files = self.lock().contains(&label);
+            let has_files = self.labels.lock().contains(&label);
             if has_files {
                 self.remove(&label).await;
             }
@@ -76,7 +77,7 @@ impl Spools {
     /// Removes a transaction's spool and mark. A failure is only logged: the files cost nothing but
     /// space, and the next start tries again.
     pub(crate) async fn remove(&self, label: &Label) {
-        self.lock().remove(label);
+        self.labels.lock().remove(label);
         if let Err(error) =
             effect::remove_spool(self.folder.as_ref(), [spool_name(label), mark_name(label)]).await
         {
@@ -94,10 +95,6 @@ impl Spools {
         if self.progress.is_new_warning(&text) {
             tracing::warn!(pipeline = %self.progress.pipeline(), code = codes::SPOOL_FOLDER.text, "{text}");
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<Label>> {
-        self.labels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -12,7 +12,7 @@ mod work;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,7 @@ use weir_protocol::{Code, Label, Lane, PipelineId, SinkId};
 use weir_records::source::{PartitionLag, SourceError};
 
 use crate::base::clock;
+use crate::base::mutex::Mutex;
 use crate::base::schema_history::Doubt;
 use crate::base::stop::{Stop, Then};
 use crate::status::budget::Prepared;
@@ -439,7 +440,7 @@ impl Publisher {
 
     /// Counts a transaction's records as lost. Returns false if they were counted before.
     pub(crate) fn lost(&self, label: &Label, records: u64) -> bool {
-        let mut logged = self.lost.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.lost.lock();
         if logged.contains(label) {
             return false;
         }
@@ -461,15 +462,12 @@ impl Publisher {
     /// Whether this warning has not been logged before. The call remembers it, because successive
     /// generations often find the same warnings.
     pub(crate) fn is_new_warning(&self, text: &str) -> bool {
-        self.logged_warnings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(text.to_owned())
+        self.logged_warnings.lock().insert(text.to_owned())
     }
 
     /// Counts new dead letters. If a log line is due, returns their number since the last one.
     pub(crate) fn letters(&self, more: u64) -> Option<u64> {
-        let mut unlogged = self.letters.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unlogged = self.letters.lock();
         unlogged.letters += more;
         let now = clock::now();
         if unlogged.letters == 0

@@ -20,13 +20,14 @@ mod store;
 mod warnings;
 mod watermark;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use weir_records::Input;
 use weir_steps::WindowStep;
 use weir_steps::window::Retiming;
 
 use crate::base::clock::WallClock;
+use crate::base::mutex::Mutex;
 pub use crate::ports::state_name::{FileKind, FileName};
 pub use crate::ports::state_store::StateStore;
 pub use crate::status::progress::WindowProgress;
@@ -67,7 +68,7 @@ impl WindowSetup {
     /// Merges what one batch has shown about changed event times, and returns what all batches have
     /// shown.
     fn retiming(&self, seen: Retiming) -> Retiming {
-        let mut known = self.retiming.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.retiming.lock();
         *known = seen.max(*known);
         *known
     }

@@ -16,12 +16,13 @@ pub(super) mod state;
 pub(super) mod topics;
 mod waiting;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::Notify;
 
 use super::brokers::Brokers;
 use super::config::KafkaSourceConfig;
+use crate::tasks::lock;
 use state::State;
 
 /// What the source, its readers and its tasks share.
@@ -52,6 +53,6 @@ impl Shared {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }

@@ -1,9 +1,11 @@
 //! Commit errors, kept for status reports.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use weir_protocol::{Code, Fault, Label, SinkId, Transaction};
+
+use crate::base::mutex::Mutex;
 
 type Errors = BTreeMap<(SinkId, Label), CommitError>;
 
@@ -40,27 +42,26 @@ impl CommitErrors {
             note,
             instructions,
         };
-        self.lock().insert((sink.clone(), label.clone()), error);
+        self.errors
+            .lock()
+            .insert((sink.clone(), label.clone()), error);
     }
 
     pub(crate) fn answered(&self, Transaction { sink, label, .. }: &Transaction) {
-        self.lock().remove(&(sink.clone(), label.clone()));
+        self.errors.lock().remove(&(sink.clone(), label.clone()));
     }
 
     pub(crate) fn first(&self) -> Option<CommitError> {
-        self.lock().values().next().cloned()
+        self.errors.lock().values().next().cloned()
     }
 
     /// The newest commit error of each sink, if it is one that waiting cannot fix.
     pub(crate) fn refusals(&self) -> BTreeMap<SinkId, String> {
-        self.lock()
+        self.errors
+            .lock()
             .iter()
             .filter(|(_, error)| error.code.fault != Fault::Target)
             .map(|((sink, _), error)| (sink.clone(), error.note.clone()))
             .collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Errors> {
-        self.errors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

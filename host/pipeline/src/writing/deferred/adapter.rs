@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use weir_protocol::{Code, Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
@@ -23,6 +23,7 @@ use super::{
 use crate::base::clock::Age;
 use crate::base::lease::Lease;
 
+use crate::base::mutex::Mutex;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::spools::Spools;

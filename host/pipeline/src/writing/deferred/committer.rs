@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -15,6 +15,7 @@ use super::sending::SpoolCommit;
 use super::{Folder, Keys, NoteCache, SetAside};
 use crate::base::codes;
 use crate::base::lease::Lease;
+use crate::base::mutex::Mutex;
 use crate::effects::spools::Spools;
 use crate::status::progress::{PipelineProgress, Publisher};
 use crate::writing::dead_letters::late::LateLetterStore;

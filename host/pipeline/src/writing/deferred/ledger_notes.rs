@@ -1,7 +1,7 @@
 //! The notes about one deferred sink's parts, as a host keeps them: in its ledger.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -12,6 +12,7 @@ use weir_protocol::{Epoch, Lane, Transaction};
 use super::verdict::LaterPieces;
 use super::{NoteCache, NoteError, PartNotes};
 use crate::base::clock::Age;
+use crate::base::mutex::Mutex;
 
 pub(super) struct LedgerNotes {
     pub(super) cache: Arc<NoteCache>,
@@ -29,7 +30,7 @@ impl PartNotes for LedgerNotes {
         transaction: &Transaction,
     ) -> Result<Option<Duration>, NoteError> {
         let Transaction { epoch, lane, .. } = transaction;
-        let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut begun = self.begun.lock();
         begun.retain(|(earlier, _), _| earlier + EPOCHS_KEPT > epoch.0);
         if let Some(first_sent) = begun.get(&(epoch.0, *lane)) {
             return Ok(Some(first_sent.now()));

@@ -2,13 +2,14 @@
 //! generation at once, and [`NoteCache::sync`] makes it bind all later ones.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::notes::{Note, PartFact};
 use weir_protocol::{Epoch, Generation, PipelineId};
 
 use super::verdict::LaterPieces;
+use crate::base::mutex::Mutex;
 
 /// The ledger's notes as one generation knows them, with the changes that it has not yet written.
 pub(crate) struct NoteCache {
@@ -77,7 +78,7 @@ impl NoteCache {
         decided: Epoch,
     ) -> Result<(), LedgerError> {
         let notes = self.ledger.notes(&self.pipeline).await?;
-        let known = &mut *self.lock();
+        let known = &mut *self.known.lock();
         let refused = notes.iter().filter_map(Note::refused_key);
         known.refused.extend(refused.map(str::to_owned));
         known.notes.extend(notes);
@@ -96,12 +97,12 @@ impl NoteCache {
 
     /// Whether a note states `fact` about the part with this key.
     pub(super) fn has(&self, fact: PartFact, key: &str) -> bool {
-        self.lock().matching(fact, key).next().is_some()
+        self.known.lock().matching(fact, key).next().is_some()
     }
 
     /// Notes a fact about a part of `epoch`, and drops all notes that have expired by that epoch.
     pub(super) fn add(&self, fact: PartFact, key: &str, epoch: Epoch) {
-        let known = &mut *self.lock();
+        let known = &mut *self.known.lock();
         known.prune(epoch);
         if known.matching(fact, key).next().is_none() {
             known.insert(fact.note(key, epoch));
@@ -110,14 +111,14 @@ impl NoteCache {
 
     /// Whether the target with this key has ever responded.
     pub(super) fn is_reached(&self, target_key: &str) -> bool {
-        self.lock().notes.contains(&Note::Reached {
+        self.known.lock().notes.contains(&Note::Reached {
             target_key: target_key.to_owned(),
         })
     }
 
     /// Notes that the target with this key has responded.
     pub(super) fn add_reached(&self, target_key: &str) {
-        self.lock().insert(Note::Reached {
+        self.known.lock().insert(Note::Reached {
             target_key: target_key.to_owned(),
         });
     }
@@ -125,14 +126,14 @@ impl NoteCache {
     /// Writes the new notes to the ledger. On success, every earlier [`NoteCache::add`] is durable.
     pub(super) async fn sync(&self) -> Result<(), LedgerError> {
         let (added, removed) = {
-            let known = &mut *self.lock();
+            let known = &mut *self.known.lock();
             (known.added.clone(), std::mem::take(&mut known.removed))
         };
         if !added.is_empty() || !removed.is_empty() {
             self.ledger
                 .write_notes(&self.pipeline, self.generation(), &added, &removed)
                 .await?;
-            self.lock().added.retain(|note| !added.contains(note));
+            self.known.lock().added.retain(|note| !added.contains(note));
         }
         Ok(())
     }
@@ -149,18 +150,18 @@ impl NoteCache {
         self.ledger
             .write_notes(&self.pipeline, self.generation(), &[], &notes)
             .await?;
-        self.lock().notes.retain(|note| !is_taken(note));
+        self.known.lock().notes.retain(|note| !is_taken(note));
         Ok(true)
     }
 
     /// Whether the records of the part with this key have become dead letters, or were skipped.
     pub(super) fn is_refused(&self, key: &str) -> bool {
-        self.lock().refused.contains(key)
+        self.known.lock().refused.contains(key)
     }
 
     /// Takes a [`Note::Refused`] that the ledger already has.
     pub(super) fn add_stored(&self, note: Note) {
-        let known = &mut *self.lock();
+        let known = &mut *self.known.lock();
         if let Note::Refused { key, epoch, .. } = &note {
             known.prune(*epoch);
             known.refused.insert(key.clone());
@@ -172,9 +173,5 @@ impl NoteCache {
         self.start
             .get()
             .map_or(Generation(0), |(generation, _)| *generation)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, CachedNotes> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

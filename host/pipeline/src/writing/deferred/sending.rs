@@ -1,8 +1,6 @@
 //! The commit of a spool: sends its parts after the mark, one at a time.
 //! `verdict` decides about each, and this file carries that out.
 
-use std::collections::BTreeMap;
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use weir_protocol::notes::PartFact;
@@ -83,7 +81,7 @@ impl SpoolCommitter {
 
     /// The idempotency key and the number of records of the part at which a commit was interrupted.
     pub(super) fn waiting_part(&self, label: &Label) -> Option<(String, u64)> {
-        let interrupted = self.interrupted();
+        let interrupted = self.interrupted.lock();
         let sending = interrupted.get(label)?;
         let part = sending.pieces.last()?;
         let key = self.setup.keys.of(sending.epoch.0, part);
@@ -93,7 +91,7 @@ impl SpoolCommitter {
 
     /// Drops the state of an interrupted commit, because its transaction is aborted.
     pub(super) fn forget(&self, label: &Label) {
-        self.interrupted().remove(label);
+        self.interrupted.lock().remove(label);
     }
 
     async fn send_all(
@@ -103,7 +101,7 @@ impl SpoolCommitter {
         handle: &SpoolHandle,
     ) -> Result<Result<(), PluginError>, SpoolError> {
         let label = &transaction.label;
-        let interrupted = self.interrupted().remove(label);
+        let interrupted = self.interrupted.lock().remove(label);
         let mut sending = match interrupted {
             Some(sending) => sending,
             None => match self.resume(transaction, handle).await? {
@@ -118,7 +116,7 @@ impl SpoolCommitter {
                 .await
             {
                 sending.pieces.push(piece);
-                self.interrupted().insert(label.clone(), sending);
+                self.interrupted.lock().insert(label.clone(), sending);
                 return Ok(Err(if has_progress {
                     error.after_progress()
                 } else {
@@ -392,12 +390,6 @@ impl SpoolCommitter {
             );
         }
         Verdict::Lost
-    }
-
-    fn interrupted(&self) -> MutexGuard<'_, BTreeMap<Label, SpoolCommit>> {
-        self.interrupted
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -16,6 +16,7 @@ use super::merge::{MergeJob, MergerChannels};
 use super::watermark::Closes;
 use super::{Aggregator, Watermark, WindowFiles, WindowSetup, load, output};
 use crate::base::clock;
+use crate::base::mutex::Mutex;
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 use crate::writing::lane::{LaneOutput, LaneSetup, LaneWorker};
@@ -195,11 +196,10 @@ async fn setup(context: &GenerationContext, step: WindowStep) -> WindowSetup {
         began_ms: wall_clock.now_ms(),
         wall_clock,
         watermark: Watermark::new(source.splits_precede_records()),
-        retiming: if steps.may_change_time() {
+        retiming: Mutex::new(if steps.may_change_time() {
             Retiming::Unknown
         } else {
             Retiming::Kept
-        }
-        .into(),
+        }),
     }
 }

@@ -1,12 +1,13 @@
 //! Derives the watermark from the newest event time of each split. Only records advance it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::{Positions, SplitId};
 use weir_steps::WindowStep;
+
+use crate::base::mutex::Mutex;
 
 /// The event times that a state file holds.
 #[derive(Debug, Default)]
@@ -118,13 +119,9 @@ impl Watermark {
         }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, WatermarkState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Continues from a decision. Its splits count as empty until the source lists them.
     pub(super) fn restore(&self, saved: SavedTimes, time: Option<i64>, closed: Option<i64>) {
-        let times = &mut *self.lock();
+        let times = &mut *self.0.lock();
         times.seen = saved.seen;
         times.arrivals = saved.arrivals;
         times.time = time;
@@ -134,7 +131,7 @@ impl Watermark {
     /// Registers splits that may have records, according to the source. If `decided` is given, a
     /// split that it lacks is new, and more new splits may follow.
     pub(super) fn listed(&self, splits: &[SplitId], decided: Option<&Positions>) {
-        let times = &mut *self.lock();
+        let times = &mut *self.0.lock();
         for split in splits {
             let known = times.seen.splits.entry(split.clone()).or_default();
             known.unread = true;
@@ -153,22 +150,22 @@ impl Watermark {
     }
 
     pub(super) fn set_full(&self, is_full: bool) {
-        self.lock().is_full = is_full;
+        self.0.lock().is_full = is_full;
     }
 
     pub(super) fn saw(&self, split: &SplitId, time: i64) {
-        self.lock().seen.add(split, time);
+        self.0.lock().seen.add(split, time);
     }
 
     /// Records that a lane has found no new records in a split.
     pub(super) fn idle(&self, split: &SplitId) {
-        if let Some(known) = self.lock().seen.splits.get_mut(split) {
+        if let Some(known) = self.0.lock().seen.splits.get_mut(split) {
             known.unread = false;
         }
     }
 
     pub(super) fn ended(&self, split: &SplitId) {
-        self.lock().seen.splits.remove(split);
+        self.0.lock().seen.splits.remove(split);
     }
 
     /// Finds the split whose newest event time is the oldest. Returns its index in `splits`, and
@@ -177,7 +174,7 @@ impl Watermark {
         &self,
         splits: impl Iterator<Item = &'a SplitId>,
     ) -> Option<(usize, Option<i64>)> {
-        let times = self.lock();
+        let times = self.0.lock();
         splits
             .map(|split| times.seen.splits.get(split)?.newest)
             .enumerate()
@@ -186,7 +183,7 @@ impl Watermark {
 
     /// Records of windows that start before this time are late in the next epoch.
     pub(super) fn closed(&self) -> Option<i64> {
-        self.lock().closed
+        self.0.lock().closed
     }
 
     /// Advances the watermark at a barrier. `filled` is how long the lanes were free to read, so a
@@ -199,7 +196,7 @@ impl Watermark {
         blocked: &BTreeSet<SplitId>,
         wanted: Closes,
     ) -> BarrierTime {
-        let times = &mut *self.lock();
+        let times = &mut *self.0.lock();
         for split in blocked {
             times.seen.splits.entry(split.clone()).or_default();
         }

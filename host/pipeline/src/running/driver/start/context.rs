@@ -12,6 +12,7 @@ use weir_records::source::{
     BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_LARGE_BATCH_BYTES, MAX_RECORD_BYTES,
 };
 
+use crate::base::mutex::Mutex;
 use crate::base::settings::{CheckpointConfig, DEAD_LETTER_SINK, Settings};
 use crate::effects::attempts::Attempts;
 use crate::effects::commit::{Committers, OpenedCommitters};
@@ -76,7 +77,7 @@ pub(super) fn build_context(
     } = setup;
     GenerationContext {
         pipeline: setup.pipeline.clone(),
-        manifest: Arc::new(facts.manifest.clone()).into(),
+        manifest: Mutex::new(facts.manifest.clone().into()),
         order: setup.source.order(),
         finishes_splits: setup.source.finishes_splits(),
         has_bounded_source: setup.source.bounded(),
