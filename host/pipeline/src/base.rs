@@ -18,6 +18,5 @@ pub mod schema_history;
 pub mod settings;
 pub mod shutdown;
 pub(crate) mod slice;
-pub(crate) mod spooled;
 pub mod stop;
 pub mod target_names;

@@ -62,7 +62,7 @@
 //! | | `lease`, `shutdown` | say whether the host may continue |
 //! | | `epoch_limit` | shortens epochs after one was too large, and lets them grow again |
 //! | | `settings`, `letter_limits` | hold the validated configuration |
-//! | | `slice`, `spooled`, `target_names` | build and read the ledger's facts |
+//! | | `slice`, `target_names` | build and read the ledger's facts |
 //! | | `growing_map` | lets a running generation get further sinks |
 //! | | `contact` | measures how long a ledger or a source has not responded |
 //! | | `clock`, `observed`, `faults` | let tests control time, wake-ups and crashes |

@@ -223,6 +223,11 @@ pub struct PreparedHandle {
 }
 
 impl PreparedHandle {
+    /// Whether the transaction's records are in a spool, and not at its target.
+    pub fn is_spooled(&self) -> bool {
+        self.format == PARTS_FORMAT
+    }
+
     /// How many records were read for it, rejected ones included.
     pub fn records_read(&self) -> u64 {
         match &self.routed {

@@ -7,7 +7,6 @@ use weir_protocol::question::{AnsweredEvents, AskedQuestion, Question, RETRY};
 use weir_protocol::{Code, PipelineId, PreparedHandle};
 
 use crate::base::settings::Settings;
-use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 
 /// How often a host looks for the answer to an open question.
@@ -131,7 +130,7 @@ pub(crate) async fn ask(
 pub fn about_transaction(handle: &PreparedHandle) -> Question {
     let records = handle.records();
     let sink = &handle.transaction.sink;
-    let (committed, lost) = if is_spooled(handle) {
+    let (committed, lost) = if handle.is_spooled() {
         (
             format!(
                 "Sink {sink} sends no more parts of the transaction. Those of its {records} \

@@ -15,7 +15,6 @@ use weir_records::{Call, Cause, PluginError, codes as plugin_codes};
 
 use crate::base::codes;
 use crate::base::lease::LeaseLost;
-use crate::base::spooled::is_spooled;
 
 /// The consequence of a [`Stop`], from the least severe to the most severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -251,7 +250,7 @@ impl Stop {
     /// The stop for a target that keeps losing a transaction after repeated repairs.
     pub(crate) fn lost_again(lost: &PreparedHandle, repairs: u32) -> Self {
         let transaction = &lost.transaction;
-        let cause = match is_spooled(lost) {
+        let cause = match lost.is_spooled() {
             true => {
                 "something removes or damages the files in the spool folder before they are sent"
             }
@@ -333,7 +332,7 @@ impl Stop {
     /// Adds to the message that the error happened during the repair of `lost`.
     pub(crate) fn in_repair_of(mut self, lost: &PreparedHandle) -> Self {
         let Transaction { label, epoch, .. } = &lost.transaction;
-        let which = if is_spooled(lost) {
+        let which = if lost.is_spooled() {
             "which needs a new spool file"
         } else {
             "which its target lost"

@@ -8,7 +8,6 @@ use weir_protocol::{Generation, Label, PipelineState};
 
 use crate::base::codes;
 use crate::base::mutex::Mutex;
-use crate::base::spooled::is_spooled;
 use crate::effects::effect;
 use crate::ports::folder::Folder;
 use crate::status::progress::Publisher;
@@ -38,7 +37,7 @@ impl Spools {
     pub(crate) async fn clean(&self, state: &PipelineState, raised: Generation) {
         let owed: BTreeSet<Label> = state
             .unconfirmed()
-            .filter(|handle| is_spooled(handle))
+            .filter(|handle| handle.is_spooled())
             .map(|handle| handle.transaction.label.clone())
             .collect();
         self.labels.lock().extend(owed.iter().cloned());

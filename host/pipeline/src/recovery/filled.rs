@@ -12,7 +12,6 @@ use weir_protocol::{
 use crate::base::ask;
 
 use crate::base::schema_history::SchemaHistory;
-use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 
@@ -25,7 +24,7 @@ pub fn by_decisions(facts: &PipelineFacts, history: &SchemaHistory) -> BTreeSet<
     let has_filled = |handle: &&PreparedHandle| {
         let transaction = &handle.transaction;
         // A deferred sink creates its table only in the commit.
-        let is_unsent = is_spooled(handle)
+        let is_unsent = handle.is_spooled()
             && state
                 .unconfirmed()
                 .any(|owed| owed.transaction.epoch == transaction.epoch);

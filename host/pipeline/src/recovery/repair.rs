@@ -14,7 +14,6 @@ use weir_protocol::{
 use weir_records::{Bounds, OpenWriter, Writer};
 
 use crate::base::ask;
-use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 use crate::effects::effect::{EffectError, RecordOrigin};
@@ -110,7 +109,7 @@ async fn sizes(context: &GenerationContext, lost: &PreparedHandle) -> Result<Vec
         ..
     } = context;
     let whole = vec![lost.records()];
-    if is_spooled(lost) {
+    if lost.is_spooled() {
         return Ok(whole);
     }
     let notes = ask::until_answered(

@@ -11,7 +11,6 @@ use weir_protocol::question::{ACCEPT, AnsweredEvents, Question};
 use weir_protocol::{Epoch, Manifest, PipelineFacts, SinkManifest};
 
 use crate::base::codes;
-use crate::base::spooled::is_deferred;
 use crate::base::stop::Stop;
 
 /// The time since the ledger's last write, which bounds the age of a restored copy. Returns `None`
@@ -109,7 +108,7 @@ fn blind_targets(
         .filter(move |sink| decided > Epoch::GENESIS && before.sink(&sink.sink).is_some());
     known.filter_map(move |sink| {
         let blindness = match sink.labels_kept_s.map(Duration::from_secs) {
-            _ if is_deferred(sink) => "cannot report which records it holds".to_owned(),
+            _ if sink.is_deferred() => "cannot report which records it holds".to_owned(),
             Some(kept) if unused >= kept => format!("forgets its loads after {}", text(kept)),
             _ => return None,
         };

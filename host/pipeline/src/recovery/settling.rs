@@ -20,7 +20,6 @@ use weir_records::{Bounds, Cause, PluginError, codes as plugin_codes};
 use crate::base::clock::{self, Age, Backoff};
 
 use crate::base::settings::LONGEST_COMMIT_PAUSE;
-use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{ask, codes, questions};
 use crate::effects::commit::{AttemptResult, CommitOutcome, CommitRetry, FIRST_PAUSE};
@@ -168,13 +167,13 @@ impl Settling {
         let is_lasting = error.retry() == Retry::Never
             || error.known_cause() == Some(Cause::EpochTooLarge)
             || self.age.now() >= Duration::from_millis(sink.call_ms)
-            || (is_spooled(&self.handle)
+            || (self.handle.is_spooled()
                 && error.target_code().is_some()
                 && self.age.now() >= ASK_AFTER);
         Ok(match plan {
             CommitPlan::Rewrite(_) => None,
             CommitPlan::Retry if !is_lasting => None,
-            CommitPlan::Retry if is_spooled(&self.handle) => self
+            CommitPlan::Retry if self.handle.is_spooled() => self
                 .waiting_part()
                 .map(|(key, _)| waiting::about_part(&key)),
             CommitPlan::Retry if self.candidate().check(&sink).is_ok() => {
@@ -187,7 +186,7 @@ impl Settling {
     }
 
     async fn plan(&mut self, error: &PluginError) -> Result<CommitPlan, Stop> {
-        if is_spooled(&self.handle) || self.quiet_at.is_none() {
+        if self.handle.is_spooled() || self.quiet_at.is_none() {
             return Ok(CommitPlan::Retry);
         }
         self.exchange_notes().await;
@@ -401,7 +400,7 @@ impl Settling {
                 ),
             ),
             CommitPlan::Retry
-                if error.known_cause() == Some(Cause::EpochTooLarge) && !is_spooled(handle) =>
+                if error.known_cause() == Some(Cause::EpochTooLarge) && !handle.is_spooled() =>
             {
                 let message = format!(
                     "{error}. The transaction has {} records; set `checkpoint.records` to a \

@@ -12,7 +12,6 @@ use weir_protocol::{
 
 use crate::base::clock;
 use crate::base::settings::{CheckpointConfig, LONGEST_COMMIT_PAUSE, RestartConfig, Settings};
-use crate::base::spooled::{is_deferred, is_spooled};
 
 /// The number of plugin calls between a failure and the end of the next commit: `open`, and the
 /// commit itself.
@@ -152,7 +151,7 @@ impl Prepared {
 /// How long a sink's target keeps a prepared transaction, or the keys of a deferred sink. `None`
 /// means for ever, as far as is known.
 pub fn lifetime(sink: &SinkManifest) -> Option<Duration> {
-    let seconds = if is_deferred(sink) {
+    let seconds = if sink.is_deferred() {
         sink.labels_kept_s
     } else {
         sink.prepared_lifetime_s
@@ -164,7 +163,7 @@ pub fn lifetime(sink: &SinkManifest) -> Option<Duration> {
 /// does not reset a spool's age.
 pub(crate) fn since(times: &Times, handle: &PreparedHandle) -> Option<Written> {
     let transaction = &handle.transaction;
-    let replaced = if is_spooled(handle) {
+    let replaced = if handle.is_spooled() {
         None
     } else {
         times.replaced.get(&transaction.label)
@@ -254,7 +253,7 @@ impl Ages {
         };
         state
             .unconfirmed()
-            .filter(|handle| is_spooled(handle))
+            .filter(|handle| handle.is_spooled())
             .filter_map(warning)
             .collect()
     }
@@ -262,7 +261,7 @@ impl Ages {
     /// The age of a handle of this or an earlier generation.
     pub(crate) fn of(&self, handle: &PreparedHandle) -> Option<Duration> {
         let now = clock::now();
-        let replaced = if is_spooled(handle) {
+        let replaced = if handle.is_spooled() {
             None
         } else {
             self.replaced.get(&handle.transaction.label)

@@ -23,7 +23,6 @@ mod spool;
 mod tests;
 mod verdict;
 
-pub use crate::base::spooled::is_deferred;
 pub use crate::effects::spools::spool_name;
 pub use crate::ports::endpoints::DeferredSink;
 pub use crate::ports::folder::{Folder, NewFile, OpenFile};
@@ -36,3 +35,8 @@ pub(crate) use notes::NoteCache;
 pub use parts::{Cutter, Uncuttable};
 pub use refused::SetAside;
 pub use spool::{NewSpool, PartRules};
+
+/// Whether a sink of a manifest is deferred.
+pub fn is_deferred(sink: &weir_protocol::SinkManifest) -> bool {
+    sink.is_deferred()
+}

@@ -15,7 +15,6 @@ use weir_protocol::{
 use weir_steps::RECORDS_BEFORE_QUESTION;
 
 use crate::base::letter_limits::LetterCount;
-use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{ask, clock, codes};
 use crate::effects::context::GenerationContext;
@@ -257,7 +256,7 @@ impl Decisions {
         });
         let written = decision
             .prepared()
-            .filter(|handle| handle.records() > 0 && (!is_spooled(handle) || !visible.is_empty()));
+            .filter(|handle| handle.records() > 0 && (!handle.is_spooled() || !visible.is_empty()));
         self.filled
             .extend(written.map(|handle| handle.transaction.sink.clone()));
         self.state.apply_decision(&decided)?;
@@ -293,7 +292,7 @@ impl Decisions {
     /// Takes the confirmation of a decided handle.
     pub(super) fn confirm(&mut self, confirmation: Confirmation) -> Result<(), Stop> {
         let pending = self.state.pending(&confirmation.label);
-        let sent = pending.filter(|handle| is_spooled(handle));
+        let sent = pending.filter(|handle| handle.is_spooled());
         self.filled
             .extend(sent.map(|handle| handle.transaction.sink.clone()));
         self.state.apply_confirmation(&confirmation)?;

@@ -16,7 +16,6 @@ use weir_protocol::{
 use crate::base::clock::Age;
 use crate::base::codes;
 use crate::base::questions::{COMMITTED, about_transaction};
-use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::commit::{AbortOutcome, CommitOutcome};
 use crate::effects::context::GenerationContext;
@@ -344,7 +343,7 @@ impl Commits {
                 .and_then(budget::lifetime),
         ) {
             // The deferred sink's adapter has already logged the lost spool.
-            _ if is_spooled(handle) => {}
+            _ if handle.is_spooled() => {}
             (Some(age), Some(lifetime)) if age < lifetime => tracing::warn!(
                 %pipeline, %sink, %label, ?age, ?lifetime,
                 "the target has lost a transaction of a completed checkpoint, although the \

@@ -21,7 +21,6 @@ use weir_steps::{Intake, Stepped};
 
 use crate::base::checkpoint::CheckpointRequests;
 use crate::base::clock::Age;
-use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{clock, codes};
 use crate::effects::commit::{Committers, OpenedCommitters};
@@ -231,7 +230,7 @@ async fn recall_finished(setup: &mut GenerationSetup<'_>) -> Result<(), Stop> {
 
 /// What the ledger's notes say about each unconfirmed transaction that could be rewritten.
 fn noted(notes: &[Note], state: &PipelineState) -> BTreeMap<Label, RewriteNotes> {
-    let handles = state.unconfirmed().filter(|handle| !is_spooled(handle));
+    let handles = state.unconfirmed().filter(|handle| !handle.is_spooled());
     let labels = handles.map(|handle| &handle.transaction.label);
     labels
         .map(|label| (label.clone(), RewriteNotes::of(notes, label)))

@@ -10,7 +10,6 @@ use weir_records::PluginError;
 
 use super::PipelineProgress;
 use crate::base::clock;
-use crate::base::spooled::is_deferred;
 use crate::status::budget::Prepared;
 
 /// The counters of one sink, since this process began.
@@ -109,7 +108,7 @@ impl PipelineProgress {
             self.targets
                 .insert(sink.sink.clone(), sink.shown().to_owned());
             let parts = &mut self.sinks.entry(sink.sink.clone()).or_default().parts;
-            *parts = is_deferred(sink).then(|| parts.unwrap_or_default());
+            *parts = sink.is_deferred().then(|| parts.unwrap_or_default());
         }
     }
 

@@ -24,7 +24,6 @@ use crate::base::clock::Age;
 use crate::base::lease::Lease;
 
 use crate::base::mutex::Mutex;
-use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::spools::Spools;
 use crate::ports::endpoints::Sink;
@@ -249,7 +248,7 @@ impl Sink for Adapter {
     /// Opens a writer with the part limits of the lost transaction. Other limits would give parts
     /// with other keys, and so duplicate the records that were already sent.
     async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
-        let handle = if is_spooled(lost) {
+        let handle = if lost.is_spooled() {
             SpoolHandle::read(&lost.handle)
         } else {
             None
