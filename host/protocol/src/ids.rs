@@ -28,11 +28,11 @@ pub const MAX_LANE: u32 = 9_999;
 pub const MAX_ATTEMPT: u32 = 99_999;
 
 macro_rules! name {
-    ($(#[$doc:meta])* $type:ident, $what:literal) => {
+    ($(#[$doc:meta])* $type:ident($text:ty), $what:literal, $is_valid:ident) => {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(try_from = "String", into = "String")]
-        pub struct $type(String);
+        pub struct $type($text);
 
         impl $type {
             /// The name as text.
@@ -44,10 +44,8 @@ macro_rules! name {
         impl TryFrom<String> for $type {
             type Error = ProtocolError;
             fn try_from(text: String) -> Result<Self, ProtocolError> {
-                let first = text.bytes().next().is_some_and(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-                let rest = text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_' || b == b'-');
-                if first && rest && text.len() <= MAX_NAME_BYTES {
-                    Ok(Self(text))
+                if $is_valid(&text) {
+                    Ok(Self(text.into()))
                 } else {
                     Err(ProtocolError::BadName { what: $what, text })
                 }
@@ -63,7 +61,7 @@ macro_rules! name {
 
         impl From<$type> for String {
             fn from(name: $type) -> String {
-                name.0
+                name.as_str().to_owned()
             }
         }
 
@@ -78,51 +76,33 @@ macro_rules! name {
 name!(
     /// A pipeline's name: `[a-z0-9][a-z0-9_-]{0,62}`. It is part of every label, so renaming a
     /// pipeline makes a new one.
-    PipelineId,
-    "pipeline"
+    PipelineId(String),
+    "pipeline",
+    is_name
 );
 name!(
     /// A sink's name within its pipeline: `[a-z0-9][a-z0-9_-]{0,62}`. It is part of every label.
-    SinkId,
-    "sink"
+    SinkId(String),
+    "sink",
+    is_name
 );
 
-/// A split's name. The source assigns it, and keeps it stable. Clones share the text.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct SplitId(Arc<str>);
+name!(
+    /// A split's name. The source assigns it, and keeps it stable. Clones share the text.
+    SplitId(Arc<str>),
+    "split",
+    is_split
+);
 
-impl SplitId {
-    /// The id as text.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
+fn is_name(text: &str) -> bool {
+    let is_allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_' || b == b'-';
+    (1..=MAX_NAME_BYTES).contains(&text.len())
+        && !text.starts_with(['_', '-'])
+        && text.bytes().all(is_allowed)
 }
 
-impl TryFrom<String> for SplitId {
-    type Error = ProtocolError;
-    fn try_from(text: String) -> Result<Self, ProtocolError> {
-        if text.is_empty() || text.len() > MAX_SPLIT_ID_BYTES || text.chars().any(char::is_control)
-        {
-            return Err(ProtocolError::BadName {
-                what: "split",
-                text,
-            });
-        }
-        Ok(Self(text.into()))
-    }
-}
-
-impl From<SplitId> for String {
-    fn from(id: SplitId) -> String {
-        id.as_str().to_owned()
-    }
-}
-
-impl fmt::Display for SplitId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
+fn is_split(text: &str) -> bool {
+    (1..=MAX_SPLIT_ID_BYTES).contains(&text.len()) && !text.chars().any(char::is_control)
 }
 
 macro_rules! number {
@@ -151,11 +131,13 @@ macro_rules! number {
 number!(
     /// The records between two barriers of a pipeline, numbered from 1. 0 stands for "nothing
     /// decided yet".
+    #[derive(Default)]
     Epoch,
     u64
 );
 number!(
     /// The fencing token, raised by every start of a pipeline. An older generation cannot decide.
+    #[derive(Default)]
     Generation,
     u64
 );
@@ -221,7 +203,7 @@ impl TryFrom<String> for LedgerId {
 }
 
 /// A SHA-256, written in hexadecimal.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Hash([u8; 32]);
 
@@ -265,45 +247,17 @@ impl TryFrom<String> for Hash {
     }
 }
 
-/// A transaction's name at its target: `[a-z0-9-]{1,64}`, deterministic, and used once, ever
-/// (EO-5).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Label(String);
+name!(
+    /// A transaction's name at its target: `[a-z0-9-]{1,64}`, deterministic, and used once, ever
+    /// (EO-5).
+    Label(String),
+    "label",
+    is_label
+);
 
-impl Label {
-    /// The label as text.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-impl TryFrom<String> for Label {
-    type Error = ProtocolError;
-    fn try_from(text: String) -> Result<Self, ProtocolError> {
-        let good = text
-            .bytes()
-            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
-        if text.is_empty() || text.len() > MAX_LABEL_BYTES || !good {
-            return Err(ProtocolError::BadName {
-                what: "label",
-                text,
-            });
-        }
-        Ok(Self(text))
-    }
-}
-
-impl From<Label> for String {
-    fn from(label: Label) -> String {
-        label.0
-    }
-}
-
-impl fmt::Display for Label {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
+fn is_label(text: &str) -> bool {
+    let is_allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
+    (1..=MAX_LABEL_BYTES).contains(&text.len()) && text.bytes().all(is_allowed)
 }
 
 /// Makes the labels of one pipeline in one ledger.

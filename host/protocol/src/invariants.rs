@@ -184,7 +184,7 @@ struct Undecided {
 }
 
 /// Watches one pipeline.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Monitor {
     generation: Generation,
     head: Head,
@@ -208,25 +208,6 @@ pub struct Monitor {
     /// The generations that owe a sweep, each with the newest decision when it ended.
     owing: BTreeMap<Generation, Epoch>,
     contents: Contents,
-}
-
-impl Default for Monitor {
-    fn default() -> Self {
-        Self {
-            generation: Generation(0),
-            head: Head::GENESIS,
-            begun: BTreeMap::new(),
-            recorded: BTreeSet::new(),
-            undecided: BTreeMap::new(),
-            uncertain: BTreeMap::new(),
-            named: BTreeMap::new(),
-            pending: BTreeMap::new(),
-            deliveries: BTreeMap::new(),
-            once: BTreeMap::new(),
-            owing: BTreeMap::new(),
-            contents: Contents::default(),
-        }
-    }
 }
 
 impl Monitor {

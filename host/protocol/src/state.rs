@@ -216,11 +216,6 @@ impl PipelineState {
             .filter(|handle| self.lost.contains(&handle.transaction.label))
     }
 
-    /// How many decisions since the newest that lists every position.
-    pub fn decisions_since_snapshot(&self) -> u64 {
-        self.decisions_since_snapshot
-    }
-
     /// Does the next decision list every position?
     pub fn is_snapshot_due(&self) -> bool {
         self.head == Head::GENESIS

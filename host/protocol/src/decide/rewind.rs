@@ -61,9 +61,8 @@ pub fn rewindable(history: &PipelineFacts) -> BTreeSet<Epoch> {
 /// confirmed. Debts of earlier generations are unaffected, because labels include the generation,
 /// and re-read records get new labels.
 pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind> {
-    let state = all_confirmed(history)?;
-    let head = state.head();
-    if to == head.epoch {
+    all_confirmed(history)?;
+    if to == history.head.epoch {
         return Err(CannotRewind::Newest(to));
     }
     let positions = match known_positions(history).remove(&to) {
@@ -73,24 +72,13 @@ pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind
     };
     let (doubled, counted) = given_since(history, to);
     let decision = Decision {
-        pipeline: history.pipeline.clone(),
-        generation: history.generation,
-        epoch: head.epoch.next(),
-        base: head.epoch,
-        base_hash: head.hash,
-        snapshot: true,
-        positions,
-        handles: Vec::new(),
         rewound_to: Some(to),
-        seeks: BTreeMap::new(),
-        finished: Vec::new(),
         state: history
             .decisions
             .iter()
             .find(|decision| decision.epoch == to)
             .and_then(|then| Some(then.state.as_ref()?.repeated())),
-        once: Vec::new(),
-        routed: Default::default(),
+        ..snapshot(history, positions)
     };
     Ok(Rewind {
         decision,
@@ -113,21 +101,29 @@ pub fn seek(
     let mut all = state.positions().clone();
     all.extend(positions.clone());
     Ok(Decision {
+        seeks: seeks.clone(),
+        ..snapshot(facts, all)
+    })
+}
+
+/// The next decision, with all of the pipeline's positions and no records.
+fn snapshot(facts: &PipelineFacts, positions: Positions) -> Decision {
+    Decision {
         pipeline: facts.pipeline.clone(),
         generation: facts.generation,
         epoch: facts.head.epoch.next(),
         base: facts.head.epoch,
         base_hash: facts.head.hash,
         snapshot: true,
-        positions: all,
+        positions,
         handles: Vec::new(),
         rewound_to: None,
-        seeks: seeks.clone(),
+        seeks: BTreeMap::new(),
         finished: Vec::new(),
         state: None,
         once: Vec::new(),
         routed: Default::default(),
-    })
+    }
 }
 
 /// The pipeline's state, unless a transaction has a pending commit.
