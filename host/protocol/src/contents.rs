@@ -37,8 +37,7 @@ impl<'a> Holdings<'a> {
         }
         let letters = self
             .letters
-            .map(|(_, handle)| handle.dead_letters.as_slice())
-            .unwrap_or_default();
+            .map_or_default(|(_, handle)| handle.dead_letters.as_slice());
         for sink in sinks {
             let refused = refused_by(sink, letters);
             let problem = match self.handles.get(sink) {
@@ -75,10 +74,9 @@ impl<'a> Holdings<'a> {
         if letters.is_empty() {
             return Err("there are no dead letters, but it prepared some".to_owned());
         }
-        if let Some((_, next)) = letters
-            .iter()
-            .zip(letters.iter().skip(1))
-            .find(|(one, next)| name(one) >= name(next))
+        if let Some([_, next]) = letters
+            .array_windows()
+            .find(|[one, next]| name(one) >= name(next))
         {
             return Err(format!(
                 "record {} of split {} is a dead letter twice, or out of order",

@@ -8,8 +8,9 @@ use crate::base::clock;
 use crate::base::observed::Observed;
 
 /// How far a shutdown has progressed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum ShutdownStage {
+    #[default]
     Running,
     /// Pipelines finish their current epoch, commit it, and end.
     Finishing,
@@ -18,7 +19,7 @@ enum ShutdownStage {
 }
 
 /// The state of a shutdown request: its stage, and the time of the first request.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct ShutdownRequest {
     stage: ShutdownStage,
     since: Option<Instant>,
@@ -39,11 +40,7 @@ pub struct Shutdown {
 
 /// Creates a stopper and its receiver.
 pub fn channel() -> (Stopper, Shutdown) {
-    let asked = Arc::new(Observed::new(ShutdownRequest {
-        stage: ShutdownStage::Running,
-        since: None,
-        has_successor: false,
-    }));
+    let asked = Arc::<Observed<ShutdownRequest>>::default();
     (
         Stopper {
             asked: asked.clone(),

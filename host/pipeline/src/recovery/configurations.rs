@@ -35,9 +35,7 @@ impl ConfigurationVersion {
         let any = pipelines.values().next();
         Self {
             digest: Hash::of(definitions.as_bytes()),
-            file: any
-                .map(|settings| settings.file.clone())
-                .unwrap_or_default(),
+            file: any.map_or_default(|settings| settings.file.clone()),
             pipelines: pipelines.into_keys().cloned().collect(),
         }
     }

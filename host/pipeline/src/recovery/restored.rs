@@ -38,9 +38,8 @@ pub(crate) async fn unused_for(ledger: &Arc<dyn Ledger>) -> Result<Option<Durati
 fn unusual(mut ages: Vec<Duration>) -> Option<Duration> {
     ages.sort_unstable();
     let pauses = ages
-        .iter()
-        .zip(ages.iter().skip(1))
-        .map(|(newer, older)| older.saturating_sub(*newer));
+        .array_windows()
+        .map(|[newer, older]| older.saturating_sub(*newer));
     let longest = pauses.max().unwrap_or_default();
     ages.first()
         .copied()

@@ -118,9 +118,7 @@ impl fmt::Display for MissingPipelineText<'_> {
             ran_with,
             owed,
         } = self;
-        let file = ran_with
-            .map(|file| format!(" (it last ran with {file})"))
-            .unwrap_or_default();
+        let file = ran_with.map_or_default(|file| format!(" (it last ran with {file})"));
         write!(
             f,
             "the ledger has pipeline {pipeline}, which this configuration does not have{file}. "

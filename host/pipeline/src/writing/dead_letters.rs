@@ -121,8 +121,7 @@ impl RefusedRecord {
         let envelope = batch
             .metadata(index)
             .as_ref()
-            .map(Envelope::from)
-            .unwrap_or_default();
+            .map_or_default(Envelope::from);
         let source_record = batch.source_record(index);
         if batch
             .absent
@@ -336,10 +335,7 @@ pub(crate) fn shown(letters: impl Iterator<Item = DeadLetter>) -> String {
 
 /// Truncates a reason to [`MAX_REASON_BYTES`], at a character boundary.
 fn cut(reason: &str) -> &str {
-    let mut end = reason.len().min(MAX_REASON_BYTES);
-    while !reason.is_char_boundary(end) {
-        end -= 1;
-    }
+    let end = reason.floor_char_boundary(MAX_REASON_BYTES);
     reason.get(..end).unwrap_or(reason)
 }
 

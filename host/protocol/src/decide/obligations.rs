@@ -145,7 +145,7 @@ fn moved(before: &Manifest, wanted: &Manifest, sink: &SinkId) -> Option<Unsettle
     let then = before.sink(sink);
     let Some(now) = wanted.sink(sink) else {
         return Some(Unsettled::SinkGone {
-            from: then.map(|then| then.target.clone()).unwrap_or_default(),
+            from: then.map_or_default(|then| then.target.clone()),
         });
     };
     then.filter(|then| !then.writes_where(now))

@@ -37,7 +37,7 @@ pub(super) async fn probe(
             .then(|| "no topic matches `pattern` yet".to_owned()),
     );
     all.extend(shared.state().awaited_topics().map(|topic| topic.message));
-    let frames = registry.map(|registry| registry.frames).unwrap_or_default();
+    let frames = registry.map_or_default(|registry| registry.frames);
     let partitions: Vec<Partition> = topics.iter().flat_map(Topic::partitions).collect();
     group::refuse_earlier_run(shared, partitions.clone(), GROUP_LIMIT).await?;
     all.extend(group_warnings(shared, partitions).await?);

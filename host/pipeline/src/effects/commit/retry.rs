@@ -80,7 +80,7 @@ impl<'a, P: RightToCommit<AfterFailure = P>> CommitRetry<'a, P> {
         if answer.as_ref().is_err_and(PluginError::follows_progress) {
             self.backoff.reset();
         }
-        let asked = answer.as_ref().err().map(retry_after).unwrap_or_default();
+        let asked = answer.as_ref().err().map_or_default(retry_after);
         let tried = match answer {
             Ok(verdict) => self.judge(transaction, verdict),
             Err(error) => match to_retry(&transaction.sink, error)? {

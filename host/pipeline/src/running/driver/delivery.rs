@@ -341,14 +341,12 @@ pub(super) fn log_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest:
     if from == to {
         return;
     }
-    let labels: Vec<String> = PipelineState::from_facts(facts)
-        .map(|state| {
-            state
-                .unconfirmed()
-                .map(|handle| handle.transaction.label.to_string())
-                .collect()
-        })
-        .unwrap_or_default();
+    let labels: Vec<String> = PipelineState::from_facts(facts).map_or_default(|state| {
+        state
+            .unconfirmed()
+            .map(|handle| handle.transaction.label.to_string())
+            .collect()
+    });
     if labels.is_empty() {
         tracing::info!(
             %pipeline,

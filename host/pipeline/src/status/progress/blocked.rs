@@ -98,8 +98,7 @@ impl Publisher {
             .borrow()
             .pipelines
             .get(&self.id)
-            .map(|progress| progress.blocked.clone())
-            .unwrap_or_default()
+            .map_or_default(|progress| progress.blocked.clone())
     }
 }
 

@@ -363,8 +363,7 @@ impl SpoolCommitter {
         let records: u32 = piece.iter().map(|run| run.count).sum();
         let first = piece
             .first()
-            .map(|run| format!("record {} of split {}", run.first, run.split))
-            .unwrap_or_default();
+            .map_or_default(|run| format!("record {} of split {}", run.first, run.split));
         let message = format!(
             "the target may already hold part {key}, and may have forgotten its idempotency key: \
              {}. The part is one request with {records} records, starting at {first}. Look for \

@@ -67,7 +67,7 @@ where
     };
     // The running host may have removed the file since the first read. That host's store then has a
     // newer file.
-    let now = peek().await?.as_ref().map(state_in).unwrap_or_default();
+    let now = peek().await?.as_ref().map_or_default(state_in);
     let is_behind = listed
         .iter()
         .filter_map(|name| FileName::parse(name))

@@ -68,9 +68,7 @@ impl Scanner {
 
     fn nothing_matches(&self) -> Result<(), SourceError> {
         let shown = self.shown();
-        let hint = pattern::warning(&shown)
-            .map(|warning| format!(": {warning}"))
-            .unwrap_or_default();
+        let hint = pattern::warning(&shown).map_or_default(|warning| format!(": {warning}"));
         if !self.config.follow {
             return Err(stop(
                 codes::NO_FILES,

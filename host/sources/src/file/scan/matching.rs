@@ -522,8 +522,7 @@ impl<'a> Scan<'a> {
         for &(known_index, known_file) in &known {
             let leads_to: Vec<PathBuf> = known_file
                 .last()
-                .map(|known_split| links(known_split.position.path()).skip(1).collect())
-                .unwrap_or_default();
+                .map_or_default(|known_split| links(known_split.position.path()).skip(1).collect());
             let identity = self.scanner.config.identity;
             let context = RankContext {
                 identity,

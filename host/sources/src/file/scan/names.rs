@@ -8,10 +8,7 @@ use std::path::{Path, PathBuf};
 /// and `app.log` are one family, and so are `app-20261224.log` and `app.log`; `worker-1.log` and
 /// `worker.log` are two.
 pub(super) fn family(path: &Path) -> String {
-    let name = path
-        .file_name()
-        .map(OsStr::to_string_lossy)
-        .unwrap_or_default();
+    let name = path.file_name().map_or_default(OsStr::to_string_lossy);
     let compressed = name
         .rsplit_once('.')
         .filter(|(_, end)| end.eq_ignore_ascii_case("gz") || end.eq_ignore_ascii_case("zst"));
