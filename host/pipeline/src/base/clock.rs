@@ -17,6 +17,11 @@ pub async fn sleep(time: Duration) {
     tokio::time::sleep(time).await;
 }
 
+/// A duration for a message, without its fraction of a second.
+pub(crate) fn whole_seconds(time: Duration) -> humantime::FormattedDuration {
+    humantime::format_duration(Duration::from_secs(time.as_secs()))
+}
+
 /// A clock that keeps running while the machine is suspended, unlike [`now`]. The lease needs such
 /// a clock, because other hosts keep counting during the suspend.
 pub trait BootClock: Debug + Send + Sync {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use weir_ledger::{LedgerError, PipelineSummary, Times};
 use weir_protocol::{PipelineFacts, PipelineId};
 
+use crate::base::codes;
 use crate::base::stop::Stop;
 use crate::ports::endpoints::Pipeline;
 use crate::recovery::unsettled;
@@ -80,12 +81,13 @@ impl Missing {
     /// The error for a pipeline that was removed from this file while it owed commits. One that
     /// another file may run only gets [`Missing::warning`].
     pub fn refusal(&self) -> Option<Stop> {
-        (self.taken_out && !self.owed.transactions.is_empty()).then(|| Stop::missing(&self.shown()))
+        (self.taken_out && !self.owed.transactions.is_empty())
+            .then(|| Stop::end_pipeline(codes::UNSETTLED_OBLIGATIONS, self.shown()))
     }
 
     /// The warning about what the missing pipeline owes, if it has no [refusal](Self::refusal).
     pub fn warning(&self) -> Option<String> {
-        (!self.owed.is_nothing() && self.refusal().is_none()).then(|| self.shown().to_string())
+        (!self.owed.is_nothing() && self.refusal().is_none()).then(|| self.shown())
     }
 
     /// Shows the pipeline as stopped in `/health`, the metrics and the final report.
@@ -99,11 +101,7 @@ impl Missing {
         });
     }
 
-    fn shown(&self) -> unsettled::MissingPipelineText<'_> {
-        unsettled::MissingPipelineText {
-            pipeline: &self.pipeline,
-            ran_with: self.ran_with.as_deref(),
-            owed: &self.owed,
-        }
+    fn shown(&self) -> String {
+        unsettled::describe_missing(&self.pipeline, self.ran_with.as_deref(), &self.owed)
     }
 }

@@ -11,6 +11,7 @@ use weir_protocol::{
 };
 use weir_records::source::{Source, describe_slices};
 
+use crate::base::clock::whole_seconds;
 use crate::base::codes;
 use crate::base::settings::{DEAD_LETTER_SINK, Settings};
 use crate::base::stop::Stop;
@@ -216,10 +217,10 @@ fn misses(gap: &Gap, missing: &MissedRecords, times: &Times, source: &dyn Source
         from,
         why,
     } = gap;
-    let until = times.decided.get(last).map(|decided| {
-        let age = std::time::Duration::from_secs(decided.age.as_secs());
-        format!(", read until {} ago", humantime::format_duration(age))
-    });
+    let until = times
+        .decided
+        .get(last)
+        .map(|decided| format!(", read until {} ago", whole_seconds(decided.age)));
     let epochs = if first == last {
         format!("epoch {last}")
     } else {

@@ -10,6 +10,7 @@ use weir_ledger::{Ledger, LedgerError, Times, Written};
 use weir_protocol::question::{ACCEPT, AnsweredEvents, Question};
 use weir_protocol::{Epoch, Manifest, PipelineFacts, SinkManifest};
 
+use crate::base::clock::whole_seconds;
 use crate::base::codes;
 use crate::base::stop::Stop;
 
@@ -60,7 +61,7 @@ pub(crate) fn unnoticed(
              restored from a backup, Weir cannot notice it, and writes every record after epoch \
              {decided} to that target a second time. In that case, stop this host now and restore \
              the newest ledger. If it was not restored, ignore this warning",
-            text(unused),
+            whole_seconds(unused),
         )
     };
     blind_targets(decided, before, sinks, unused)
@@ -108,15 +109,13 @@ fn blind_targets(
     known.filter_map(move |sink| {
         let blindness = match sink.labels_kept_s.map(Duration::from_secs) {
             _ if sink.is_deferred() => "cannot report which records it holds".to_owned(),
-            Some(kept) if unused >= kept => format!("forgets its loads after {}", text(kept)),
+            Some(kept) if unused >= kept => {
+                format!("forgets its loads after {}", whole_seconds(kept))
+            }
             _ => return None,
         };
         Some(format!("the target of sink {} {blindness}", sink.sink))
     })
-}
-
-fn text(time: Duration) -> humantime::FormattedDuration {
-    humantime::format_duration(Duration::from_secs(time.as_secs()))
 }
 
 #[cfg(test)]

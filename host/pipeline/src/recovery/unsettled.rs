@@ -1,12 +1,12 @@
 //! The errors for obligations of earlier runs that the configuration cannot settle.
 
-use std::fmt;
 use std::time::Duration;
 
 use weir_protocol::PipelineId;
 use weir_protocol::decide::{Obligation, Owed, Unsettled};
 use weir_protocol::question::{Question, SKIP};
 
+use crate::base::clock::whole_seconds;
 use crate::base::codes;
 use crate::base::stop::Stop;
 use crate::status::owed::{self, OwedTransaction};
@@ -16,7 +16,7 @@ impl Stop {
     pub(crate) fn unsettled(obligations: &[Obligation]) -> Self {
         let owed = obligations
             .iter()
-            .map(|obligation| format!("\n  - {}", ObligationText(obligation)))
+            .map(|obligation| format!("\n  - {}", describe_obligation(obligation)))
             .collect::<String>();
         let mut ways = vec!["Start Weir once with the configuration of those runs".to_owned()];
         let renamed = obligations
@@ -56,137 +56,95 @@ impl Stop {
              and aborts, so the records of those commits are never delivered there.",
         ))
     }
-
-    /// The stop for a pipeline that still owes commits, but is missing from the configuration.
-    pub(crate) fn missing(missing: &MissingPipelineText<'_>) -> Self {
-        Self::end_pipeline(codes::UNSETTLED_OBLIGATIONS, missing.to_string())
-    }
 }
 
-/// Displays an obligation as a sentence.
-pub(crate) struct ObligationText<'a>(pub(crate) &'a Obligation);
-
-impl fmt::Display for ObligationText<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.0.owed {
-            Owed::Commit { sink, label } => {
-                write!(f, "sink {sink}: transaction {label} has a pending commit")?
-            }
-            Owed::Sweep { sink, generation } => write!(
-                f,
-                "sink {sink}: generation {generation} may have left transactions that must be \
-                 aborted"
-            )?,
+/// Describes an obligation as a sentence.
+pub(crate) fn describe_obligation(obligation: &Obligation) -> String {
+    let owed = match &obligation.owed {
+        Owed::Commit { sink, label } => {
+            format!("sink {sink}: transaction {label} has a pending commit")
         }
-        match &self.0.problem {
-            Unsettled::SinkGone { from } => {
-                write!(
-                    f,
-                    "; the sink wrote to {from}, and the configuration has no such sink"
-                )
-            }
-            Unsettled::TargetMoved { from, to } => {
-                write!(
-                    f,
-                    "; the sink wrote to {from}, and the configuration now writes to {to}"
-                )
-            }
-            Unsettled::FormatUnknown { format } => write!(
-                f,
-                "; the sink's plugin cannot commit handles of format {format}"
-            ),
-            Unsettled::SourceMoved { from, to } => write!(
-                f,
-                "; its records came from {from}, and the configuration now reads {to}"
-            ),
+        Owed::Sweep { sink, generation } => format!(
+            "sink {sink}: generation {generation} may have left transactions that must be \
+             aborted"
+        ),
+    };
+    let problem = match &obligation.problem {
+        Unsettled::SinkGone { from } => {
+            format!("; the sink wrote to {from}, and the configuration has no such sink")
         }
-    }
+        Unsettled::TargetMoved { from, to } => {
+            format!("; the sink wrote to {from}, and the configuration now writes to {to}")
+        }
+        Unsettled::FormatUnknown { format } => {
+            format!("; the sink's plugin cannot commit handles of format {format}")
+        }
+        Unsettled::SourceMoved { from, to } => {
+            format!("; its records came from {from}, and the configuration now reads {to}")
+        }
+    };
+    owed + &problem
 }
 
 /// Describes the obligations of a pipeline that is missing from the configuration.
-pub(crate) struct MissingPipelineText<'a> {
-    pub(crate) pipeline: &'a PipelineId,
-    /// The configuration file that the pipeline last ran with, if the ledger knows it.
-    pub(crate) ran_with: Option<&'a str>,
-    pub(crate) owed: &'a owed::Owed,
-}
-
-impl fmt::Display for MissingPipelineText<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            pipeline,
-            ran_with,
-            owed,
-        } = self;
-        let file = ran_with.map_or_default(|file| format!(" (it last ran with {file})"));
-        write!(
-            f,
-            "the ledger has pipeline {pipeline}, which this configuration does not have{file}. "
-        )?;
-        if owed.transactions.is_empty() {
-            return write!(
-                f,
-                "It has no pending commits, but it may have left prepared transactions at its \
-                 targets, which are aborted only when it runs again"
-            );
-        }
-        write!(
-            f,
-            "It has pending commits, so these records may not be visible until this pipeline runs \
-             again:"
-        )?;
-        for transaction in &owed.transactions {
-            write!(f, "\n  - {}", OwedTransactionText(transaction))?;
-        }
-        write!(
-            f,
-            "\n  What to do:\n  * Add the pipeline again under its old name, with its source and \
-             its sinks, and run it until `weir transactions {pipeline}` shows that nothing is \
-             pending.\n  * If you do not want the records, or the target already has them, run \
-             this for each transaction: `weir resolve {pipeline} LABEL --as committed`"
-        )
+/// `ran_with` is the configuration file that it last ran with, if the ledger knows it.
+pub(crate) fn describe_missing(
+    pipeline: &PipelineId,
+    ran_with: Option<&str>,
+    owed: &owed::Owed,
+) -> String {
+    let file = ran_with.map_or_default(|file| format!(" (it last ran with {file})"));
+    let mut text = format!(
+        "the ledger has pipeline {pipeline}, which this configuration does not have{file}. "
+    );
+    if owed.transactions.is_empty() {
+        return text
+            + "It has no pending commits, but it may have left prepared transactions at its \
+               targets, which are aborted only when it runs again";
     }
+    text += "It has pending commits, so these records may not be visible until this pipeline runs \
+             again:";
+    for transaction in &owed.transactions {
+        text += &format!("\n  - {}", describe_transaction(transaction));
+    }
+    text + &format!(
+        "\n  What to do:\n  * Add the pipeline again under its old name, with its source and \
+         its sinks, and run it until `weir transactions {pipeline}` shows that nothing is \
+         pending.\n  * If you do not want the records, or the target already has them, run \
+         this for each transaction: `weir resolve {pipeline} LABEL --as committed`"
+    )
 }
 
-/// Displays a decided transaction that no running pipeline will commit.
-struct OwedTransactionText<'a>(&'a OwedTransaction);
-
-impl fmt::Display for OwedTransactionText<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let OwedTransaction {
-            sink,
-            records,
-            epoch,
-            label,
-            since,
-            lifetime_ms,
-            left_ms,
-            ..
-        } = self.0;
-        write!(
-            f,
-            "sink {sink}: {records} records of epoch {epoch}, transaction {label}"
-        )?;
-        if let Some(since) = since {
-            write!(f, ", checkpoint completed {} ago", seconds(since.age))?;
-        }
-        match (lifetime_ms, left_ms) {
-            (None, _) => write!(f, "; its target keeps them for ever"),
-            (Some(_), Some(0)) => write!(f, "; its target may have forgotten them"),
-            (Some(_), Some(left)) => write!(
-                f,
+/// Describes a decided transaction that no running pipeline will commit.
+fn describe_transaction(transaction: &OwedTransaction) -> String {
+    let OwedTransaction {
+        sink,
+        records,
+        epoch,
+        label,
+        since,
+        lifetime_ms,
+        left_ms,
+        ..
+    } = transaction;
+    let mut text = format!("sink {sink}: {records} records of epoch {epoch}, transaction {label}");
+    if let Some(since) = since {
+        text += &format!(", checkpoint completed {} ago", whole_seconds(since.age));
+    }
+    match (lifetime_ms, left_ms) {
+        (None, _) => text + "; its target keeps them for ever",
+        (Some(_), Some(0)) => text + "; its target may have forgotten them",
+        (Some(_), Some(left)) => {
+            text + &format!(
                 "; its target keeps them for {} more",
-                seconds(Duration::from_millis(*left))
-            ),
-            (Some(lifetime), None) => write!(
-                f,
+                whole_seconds(Duration::from_millis(*left))
+            )
+        }
+        (Some(lifetime), None) => {
+            text + &format!(
                 "; its target keeps them for {}",
-                seconds(Duration::from_millis(*lifetime))
-            ),
+                whole_seconds(Duration::from_millis(*lifetime))
+            )
         }
     }
-}
-
-fn seconds(time: Duration) -> humantime::FormattedDuration {
-    humantime::format_duration(Duration::from_secs(time.as_secs()))
 }

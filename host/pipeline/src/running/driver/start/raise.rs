@@ -13,7 +13,7 @@ use crate::ports::endpoints::Endpoints;
 use crate::recovery::earlier_run::NewPipeline;
 use crate::recovery::reconfigured::Changes;
 use crate::recovery::restored;
-use crate::recovery::unsettled::ObligationText;
+use crate::recovery::unsettled::describe_obligation;
 use crate::running::driver::{GenerationPurpose, GenerationSetup, delivery};
 
 /// Checks that the manifest can settle what is owed, and raises the generation.
@@ -199,7 +199,7 @@ pub(super) fn may_repeat_earlier_run(endpoints: &dyn Endpoints, answers: &Answer
 /// itself.
 async fn give_up(setup: &GenerationSetup<'_>, changes: &Changes) -> Result<(), Stop> {
     for obligation in &changes.given_up {
-        let text = ObligationText(obligation);
+        let text = describe_obligation(obligation);
         tracing::info!(pipeline = %setup.pipeline, "given up, as an operator has answered: {text}");
         if let Owed::Commit { label, .. } = &obligation.owed {
             setup.lease.ready().await?;
