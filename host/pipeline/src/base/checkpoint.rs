@@ -51,21 +51,16 @@ pub enum CheckpointError {
     Failed(String),
 }
 
-#[derive(Debug)]
-struct CheckpointRequest {
-    reply: oneshot::Sender<Result<Epoch, CheckpointError>>,
-}
-
 /// The receiver of one pipeline's checkpoint requests. It outlives generations, so the next
 /// generation answers the requests that were made during a restart.
 #[derive(Debug)]
 pub(crate) struct CheckpointRequests {
     requests: mpsc::Receiver<CheckpointRequest>,
-    waiting: Vec<PendingCheckpoint>,
+    waiting: Vec<CheckpointRequest>,
 }
 
 #[derive(Debug)]
-struct PendingCheckpoint {
+struct CheckpointRequest {
     reply: oneshot::Sender<Result<Epoch, CheckpointError>>,
     /// The epoch that holds everything read before the request. It is `None` until the epoch that
     /// was open at the time of the request has ended.
@@ -130,7 +125,7 @@ impl Checkpoints {
             .ok_or_else(|| CheckpointError::NoPipeline(pipeline.clone()))?;
         let (reply, answer) = oneshot::channel();
         receiver
-            .send(CheckpointRequest { reply })
+            .send(CheckpointRequest { reply, epoch: None })
             .await
             .map_err(|_| CheckpointError::Ended)?;
         answer.await.unwrap_or(Err(CheckpointError::Ended))
@@ -141,9 +136,7 @@ impl CheckpointRequests {
     /// Waits for the next checkpoint request, and for ever if all senders are gone. Cancel-safe.
     pub(crate) async fn asked(&mut self) {
         match self.requests.recv().await {
-            Some(CheckpointRequest { reply }) => {
-                self.waiting.push(PendingCheckpoint { reply, epoch: None })
-            }
+            Some(request) => self.waiting.push(request),
             None => std::future::pending().await,
         }
     }

@@ -35,7 +35,7 @@ pub(crate) use retry::{AttemptResult, CommitRetry};
 pub(crate) use timer::Timers;
 
 /// The first pause between attempts of one commit or abort.
-pub(crate) const FIRST_PAUSE: Duration = Duration::from_millis(200);
+const FIRST_PAUSE: Duration = Duration::from_millis(200);
 /// The longest pause that a plugin can ask for between attempts of a commit.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 
@@ -249,16 +249,27 @@ impl Committers {
     /// Makes one attempt to abort a transaction.
     pub(crate) async fn abort_once(&self, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
         let _turn = self.may_call().await?;
-        self.sink(&permit.transaction().sink)?
-            .abort_once(&self.effects, permit)
-            .await
+        let pool = self.sink(&permit.transaction().sink)?;
+        let mut committer = match pool.take().await? {
+            Ok(committer) => committer,
+            Err(error) => return abort_failed(permit, error),
+        };
+        let answer = match self.effects.abort(&mut committer, permit).await {
+            Ok(Answer::Done) => AbortAnswer::Gone,
+            Ok(Answer::Committed { .. }) => AbortAnswer::FoundCommitted,
+            Err(EffectError::Plugin(error)) => abort_failed(permit, error)?,
+            Err(EffectError::Forbidden(stop)) => return Err(stop),
+        };
+        pool.put_back(committer, answer != AbortAnswer::Failed)
+            .await;
+        Ok(answer)
     }
 
     /// Aborts one transaction, retrying without limit.
     pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<AbortOutcome, Stop> {
         let transaction = permit.transaction();
         let committers = self.sink(&transaction.sink)?;
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+        let mut backoff = commit_backoff();
         loop {
             match after_abort(self.abort_once(permit).await?) {
                 AfterAbort::Clean => return Ok(AbortOutcome::Gone),
@@ -275,27 +286,6 @@ impl Committers {
 }
 
 impl SinkCommitters {
-    /// Makes one attempt to abort a transaction, with an instance from this pool.
-    async fn abort_once(
-        &self,
-        effects: &Effects,
-        permit: &AbortPermit,
-    ) -> Result<AbortAnswer, Stop> {
-        let mut committer = match self.take().await? {
-            Ok(committer) => committer,
-            Err(error) => return abort_failed(permit, error),
-        };
-        let answer = match effects.abort(&mut committer, permit).await {
-            Ok(Answer::Done) => AbortAnswer::Gone,
-            Ok(Answer::Committed { .. }) => AbortAnswer::FoundCommitted,
-            Err(EffectError::Plugin(error)) => abort_failed(permit, error)?,
-            Err(EffectError::Forbidden(stop)) => return Err(stop),
-        };
-        self.put_back(committer, answer != AbortAnswer::Failed)
-            .await;
-        Ok(answer)
-    }
-
     async fn take(&self) -> Result<Result<Committer, PluginError>, Stop> {
         self.was_used.store(true, Ordering::Relaxed);
         if let Some((idle, _)) = self.idle.lock().await.pop() {
@@ -353,6 +343,11 @@ async fn open_first(
             .insert(sink.id().clone(), shown.clone());
     }
     Ok((Some(first), shown))
+}
+
+/// The pauses between the attempts of a commit, an abort or a timer.
+pub(crate) fn commit_backoff() -> Backoff {
+    Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE)
 }
 
 fn abort_failed(permit: &AbortPermit, error: PluginError) -> Result<AbortAnswer, Stop> {

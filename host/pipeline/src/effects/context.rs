@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tokio::sync::RwLockReadGuard;
 use weir_ledger::Ledger;
 use weir_protocol::invariants::Event;
 use weir_protocol::question::AnsweredEvents;
@@ -10,7 +11,7 @@ use weir_protocol::{
     Transaction,
 };
 use weir_records::Writer;
-use weir_records::source::SplitOrder;
+use weir_records::source::{Source, SplitOrder};
 use weir_steps::Inputs;
 
 use crate::base::ask;
@@ -73,6 +74,10 @@ impl GenerationContext {
 
     pub(crate) fn set_manifest(&self, manifest: Manifest) {
         *self.manifest.lock() = manifest.into();
+    }
+
+    pub(crate) async fn source(&self) -> RwLockReadGuard<'_, Box<dyn Source>> {
+        self.replay.source.read().await
     }
 
     /// Whether a lane's records must reach the sinks in the order of their splits.

@@ -2,7 +2,13 @@
 //! settings forbid these calls in other files, so each passes the lease check, the invariants'
 //! monitor and two fault points. Writing a mark and removing a spool pass only the fault points.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this is the place where the calls are made"
+)]
+
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -126,24 +132,11 @@ pub(crate) enum RecordOrigin {
 }
 
 impl RecordOrigin {
-    fn begin(self) -> Effect {
+    /// Picks the effect of a call, because each origin has its own fault points.
+    fn pick(self, of_epoch: Effect, again: Effect) -> Effect {
         match self {
-            RecordOrigin::Epoch => Effect::Begin,
-            RecordOrigin::Again => Effect::RefillBegin,
-        }
-    }
-
-    fn invoke(self) -> Effect {
-        match self {
-            RecordOrigin::Epoch => Effect::Invoke,
-            RecordOrigin::Again => Effect::RefillInvoke,
-        }
-    }
-
-    fn precommit(self) -> Effect {
-        match self {
-            RecordOrigin::Epoch => Effect::Precommit,
-            RecordOrigin::Again => Effect::RefillPrecommit,
+            Self::Epoch => of_epoch,
+            Self::Again => again,
         }
     }
 }
@@ -179,15 +172,11 @@ pub(crate) struct Effects {
     pub(crate) lease: Lease,
     pub(crate) monitor: SharedMonitor,
     pub(crate) generation: Generation,
-    pub(crate) schemas: std::sync::Arc<crate::effects::schemas::SinkSchemas>,
-    pub(crate) ids: std::sync::Arc<crate::effects::ids::RecordIdTracker>,
-    pub(crate) connections: std::sync::Arc<crate::effects::connections::ConnectionShare>,
+    pub(crate) schemas: Arc<crate::effects::schemas::SinkSchemas>,
+    pub(crate) ids: Arc<crate::effects::ids::RecordIdTracker>,
+    pub(crate) connections: Arc<crate::effects::connections::ConnectionShare>,
 }
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the place where the calls are made"
-)]
 impl Effects {
     pub(crate) async fn begin(
         &self,
@@ -201,7 +190,9 @@ impl Effects {
             generation: self.generation,
             attempt,
         };
-        let after = self.allow(fill.begin(), Some(event)).await?;
+        let after = self
+            .allow(fill.pick(Effect::Begin, Effect::RefillBegin), Some(event))
+            .await?;
         writer.announce(self.schemas.awaited_by(&transaction.sink));
         let answer = writer.begin(transaction).await;
         faults::point(after);
@@ -214,7 +205,9 @@ impl Effects {
         writer: &mut OpenWriter,
         batch: &Batch,
     ) -> Result<Vec<Rejection>, EffectError> {
-        let after = self.allow(fill.invoke(), None).await?;
+        let after = self
+            .allow(fill.pick(Effect::Invoke, Effect::RefillInvoke), None)
+            .await?;
         let declared = self.schemas.declare(&writer.transaction().sink, batch);
         let batch = declared.as_deref().unwrap_or(batch);
         let renamed = self
@@ -236,7 +229,9 @@ impl Effects {
         fill: RecordOrigin,
         writer: OpenWriter,
     ) -> Result<(Writer, Prepared), EffectError> {
-        let after = self.allow(fill.precommit(), None).await?;
+        let after = self
+            .allow(fill.pick(Effect::Precommit, Effect::RefillPrecommit), None)
+            .await?;
         self.schemas.prepared(&writer.transaction().sink);
         let answer = writer.precommit().await;
         faults::point(after);
@@ -314,7 +309,7 @@ impl Effects {
     pub(crate) async fn migrate(
         &self,
         sink: &dyn Sink,
-        schemas: Vec<std::sync::Arc<Schema>>,
+        schemas: Vec<Arc<Schema>>,
         request: Request,
     ) -> Result<Outcome, EffectError> {
         let after = self.allow(Effect::Migrate, None).await?;
@@ -387,10 +382,6 @@ impl Effects {
 
 /// Sends one part of a deferred sink. The monitor is not asked, because it has already seen the
 /// commit that the part belongs to.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the place where the calls are made"
-)]
 pub(crate) async fn send(
     lease: Option<&Lease>,
     sender: &mut Sender,
@@ -411,29 +402,17 @@ pub(crate) async fn store_late_letters<T>(write: impl Future<Output = T>) -> T {
 }
 
 /// Writes a part that a Flink job's target has refused to a file.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the place where the calls are made"
-)]
 pub(crate) async fn set_aside(folder: &dyn Folder, name: &str, lines: Bytes) -> io::Result<()> {
     folder.publish(name, lines).await
 }
 
 /// Writes a spool's mark. This needs no lease, because a mark is true whichever host writes it.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the place where the calls are made"
-)]
 pub(crate) async fn write_mark(folder: &dyn Folder, name: &str, mark: Bytes) -> io::Result<()> {
     between_points(Effect::WriteMark, folder.overwrite(name, mark)).await
 }
 
 /// Removes a spool and its mark. This needs no lease: no later generation needs these files, so a
 /// replaced host may remove them too.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the place where the calls are made"
-)]
 pub(crate) async fn remove_spool(
     folder: &dyn Folder,
     [spool, mark]: [String; 2],

@@ -11,7 +11,6 @@ use crate::base::stop::Stop;
 use crate::ports::endpoints::Sink;
 
 /// A pipeline of which the ledger knows nothing.
-#[expect(missing_debug_implementations, reason = "a source has none")]
 pub struct NewPipeline<'a> {
     /// The manifest of its first generation.
     pub manifest: &'a Manifest,

@@ -60,7 +60,7 @@ pub(crate) async fn open(
         ..
     } = context;
     let numbering = numbering(context);
-    let is_correctable = context.replay.source.read().await.is_correctable();
+    let is_correctable = context.source().await.is_correctable();
     let check = IdCheck {
         numbering: &numbering,
         head,
@@ -241,7 +241,7 @@ async fn ids_changed_error(
         *first = records.first.min(*first);
         *end = records.end.max(*end);
     }
-    let source = context.replay.source.read().await;
+    let source = context.source().await;
     let lines = splits.iter().map(|(split, (first, end))| {
         format!(
             "records {first} to {} of split {} ({})",
@@ -269,7 +269,7 @@ async fn ids_may_have_changed_error(
     corrected: &Positions,
     steps_differ: bool,
 ) -> Stop {
-    let source = context.replay.source.read().await;
+    let source = context.source().await;
     let mut lines = Vec::new();
     for (split, position) in if steps_differ { positions } else { corrected } {
         lines.push(format!(

@@ -17,12 +17,11 @@ use weir_protocol::{
 };
 use weir_records::{Bounds, Cause, PluginError, codes as plugin_codes};
 
-use crate::base::clock::{self, Age, Backoff};
+use crate::base::clock::{self, Age};
 
-use crate::base::settings::LONGEST_COMMIT_PAUSE;
 use crate::base::stop::Stop;
 use crate::base::{ask, codes, questions};
-use crate::effects::commit::{AttemptResult, CommitOutcome, CommitRetry, FIRST_PAUSE};
+use crate::effects::commit::{AttemptResult, CommitOutcome, CommitRetry, commit_backoff};
 use crate::effects::context::GenerationContext;
 use crate::recovery::waiting::{self, CommitQuestion};
 use crate::recovery::{refused_rows, transaction_reader};
@@ -302,7 +301,7 @@ impl Settling {
             "aborting a transaction whose commit keeps failing, to write its records again in \
              smaller transactions"
         );
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+        let mut backoff = commit_backoff();
         while self.candidate().check(&self.sink()?).is_ok() {
             match committers.abort_once(&permit).await? {
                 AbortAnswer::FoundCommitted => {

@@ -125,6 +125,17 @@ pub(crate) struct GenerationSetup<'a> {
     pub(crate) epoch_limit: Arc<crate::base::epoch_limit::AdaptiveEpochLimit>,
 }
 
+impl GenerationSetup<'_> {
+    /// The sinks that get records, which are all but the one for dead letters.
+    fn record_sinks(&self) -> impl Iterator<Item = &SinkId> {
+        let sinks = self
+            .sinks
+            .iter()
+            .filter(|(_, sink)| !sink.takes_dead_letters());
+        sinks.map(|(id, _)| id)
+    }
+}
+
 /// How a generation has ended.
 pub(crate) struct GenerationResult {
     pub(crate) result: Result<GenerationEnd, Stop>,
@@ -141,6 +152,12 @@ pub(crate) async fn run(
     setup: GenerationSetup<'_>,
     requests: &mut CheckpointRequests,
 ) -> GenerationResult {
+    let not_started = |result| GenerationResult {
+        result,
+        generation: None,
+        cut_off: false,
+        timers_done: false,
+    };
     let shutdown = setup.shutdown.clone();
     // A generation that was raised must be closed, even if the time is up.
     let started = tokio::select! {
@@ -148,18 +165,11 @@ pub(crate) async fn run(
         started = Driver::start(setup, requests) => started,
         // The shutdown's grace period is over. No transaction has begun, so there is nothing to
         // finish.
-        () = out_of_time(&shutdown) => return GenerationResult { result: Ok(GenerationEnd::Outstanding), generation: None, cut_off: false, timers_done: false },
+        () = out_of_time(&shutdown) => return not_started(Ok(GenerationEnd::Outstanding)),
     };
     let mut driver = match started {
         Ok(driver) => driver,
-        Err(stop) => {
-            return GenerationResult {
-                result: Err(stop),
-                generation: None,
-                cut_off: false,
-                timers_done: false,
-            };
-        }
+        Err(stop) => return not_started(Err(stop)),
     };
     let result = driver.drive().await;
     driver.publish();
@@ -167,7 +177,7 @@ pub(crate) async fn run(
     driver.decisions.remove_spools().await;
     driver.scan_state.save_last().await;
     driver.note_sent_ids(&result).await;
-    driver.context.replay.source.read().await.close().await;
+    driver.context.source().await.close().await;
     let result = match result {
         Ok(ending) => driver.step_down().await.map(|()| ending),
         // Step down even after this error. A pipeline that cannot read restarts again and again,
@@ -345,7 +355,7 @@ impl Driver<'_> {
                 }
             }
             () = until(self.decisions.confirmations_due()) => self.decisions.write_confirmations().await?,
-            changed = async { context.replay.source.read().await.changed().await }, if follow => {
+            changed = async { context.source().await.changed().await }, if follow => {
                 changed.map_err(|error| context.progress.source_failed(error))?;
                 self.discover().await?;
                 // An idle pipeline makes no decision that would take the source's marks.

@@ -371,16 +371,9 @@ impl PipelineState {
 impl fmt::Display for PipelineState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            Self::Starting => "starting",
-            Self::Recovering => "recovering",
-            Self::Running => "running",
-            Self::Idle => "idle",
             Self::Stalled => "waiting for a target",
             Self::BackingOff => "waiting to restart",
-            Self::Stopping => "stopping",
-            Self::Paused => "paused",
-            Self::Done => "done",
-            Self::Stopped => "stopped",
+            _ => self.name(),
         })
     }
 }
@@ -501,19 +494,20 @@ impl Publisher {
 
     /// The newest decided epoch, or 0 if there is none.
     pub fn decided(&self) -> u64 {
-        self.all
-            .borrow()
-            .pipelines
-            .get(&self.id)
-            .map_or(0, |progress| progress.decided)
+        self.see(|progress| progress.decided)
     }
 
     /// The number of records that the pipeline has read in this process.
     pub(crate) fn records(&self) -> u64 {
+        self.see(|progress| progress.records)
+    }
+
+    /// Reads from the pipeline's progress. Returns the default if nothing is published yet.
+    fn see<T: Default>(&self, see: impl FnOnce(&PipelineProgress) -> T) -> T {
         self.all
             .borrow()
             .pipelines
             .get(&self.id)
-            .map_or(0, |progress| progress.records)
+            .map_or_default(see)
     }
 }

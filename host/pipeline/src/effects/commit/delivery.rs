@@ -4,10 +4,8 @@ use tokio::sync::SemaphorePermit;
 use weir_protocol::{OncePermit, RightToCommit as _, Verdict};
 use weir_records::{CommitProblem, Committer};
 
-use super::{
-    AbortOutcome, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, SinkCommitters, to_retry,
-};
-use crate::base::clock::{self, Backoff};
+use super::{AbortOutcome, Committers, SinkCommitters, commit_backoff, to_retry};
+use crate::base::clock;
 use crate::base::stop::Stop;
 
 /// The outcome of an at-most-once commit.
@@ -68,7 +66,7 @@ impl Committers {
         &self,
         committers: &SinkCommitters,
     ) -> Result<(Committer, Option<SemaphorePermit<'_>>), Stop> {
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+        let mut backoff = commit_backoff();
         loop {
             let turn = self.may_call().await?;
             match committers.take().await? {

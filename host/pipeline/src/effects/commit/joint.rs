@@ -3,8 +3,8 @@
 use weir_protocol::{CommitPermit, SinkId, Verdict};
 use weir_records::PluginError;
 
-use super::{Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, retry_after, to_retry};
-use crate::base::clock::{self, Backoff};
+use super::{Committers, commit_backoff, retry_after, to_retry};
+use crate::base::clock;
 use crate::base::stop::Stop;
 
 /// The number of attempts of a joint commit. After that, each transaction commits alone, so that
@@ -19,7 +19,7 @@ impl Committers {
         sink: &SinkId,
         permits: &[CommitPermit],
     ) -> Result<Option<Vec<Verdict>>, Stop> {
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+        let mut backoff = commit_backoff();
         for _ in 0..JOINT_ATTEMPTS {
             let error = match self.try_all(sink, permits).await? {
                 Ok(verdicts) => return Ok(Some(verdicts)),

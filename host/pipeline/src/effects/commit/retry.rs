@@ -9,7 +9,7 @@ use weir_protocol::{Retry, RightToCommit, Transaction, Verdict};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Cause, CommitProblem, PluginError};
 
-use super::{CommitOutcome, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, retry_after, to_retry};
+use super::{CommitOutcome, Committers, commit_backoff, retry_after, to_retry};
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
 
@@ -47,7 +47,7 @@ impl<'a, P: RightToCommit<AfterFailure = P>> CommitRetry<'a, P> {
         } else {
             0
         };
-        let backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+        let backoff = commit_backoff();
         Ok(Self {
             committers,
             permit: Some(permit),

@@ -8,8 +8,8 @@ use tokio::task::JoinSet;
 use weir_protocol::SinkId;
 use weir_records::Committer;
 
-use super::{Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE};
-use crate::base::clock::{self, Backoff};
+use super::{Committers, commit_backoff};
+use crate::base::clock;
 use crate::base::observed::Observed;
 use crate::base::stop::{Stop, Then};
 use crate::status::progress::Publisher;
@@ -91,7 +91,7 @@ async fn run(
     ending: Arc<Observed<bool>>,
     unfinished: Arc<Observed<BTreeSet<SinkId>>>,
 ) -> Result<(), Stop> {
-    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+    let mut backoff = commit_backoff();
     // The timer keeps its instance, so that the sink can continue long work from call to call.
     let mut instance = None;
     loop {

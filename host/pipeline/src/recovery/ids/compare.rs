@@ -48,7 +48,7 @@ async fn compare(
     from: Option<&Position>,
     sent: &[SentRecords],
 ) -> Result<Vec<RecordComparison>, SourceError> {
-    let mut reader = context.replay.source.read().await.open(split, from).await?;
+    let mut reader = context.source().await.open(split, from).await?;
     let next = reader.next_record();
     let undecided = || sent.iter().filter(|records| records.first >= next);
     let mut sums = BTreeMap::from_iter(

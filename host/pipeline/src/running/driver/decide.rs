@@ -106,12 +106,7 @@ impl Driver<'_> {
                 .or_insert(position);
         }
         let forgettable = match state.is_snapshot_due() {
-            true => context
-                .replay
-                .source
-                .read()
-                .await
-                .forgettable(state.positions()),
+            true => context.source().await.forgettable(state.positions()),
             false => BTreeSet::new(),
         };
         let draft = EpochDraft {
@@ -137,12 +132,7 @@ impl Driver<'_> {
             };
         };
         if context.finishes_splits {
-            let finished = context
-                .replay
-                .source
-                .read()
-                .await
-                .finished(&sealed.positions);
+            let finished = context.source().await.finished(&sealed.positions);
             sealed.finished = finished
                 .into_iter()
                 .filter(|split| state.positions().get(split) != sealed.positions.get(split))

@@ -49,17 +49,13 @@ pub(super) async fn trackers(
     if setup.purpose == GenerationPurpose::Run && replayed.is_none() {
         fix::refuse_while_rows_wait(&setup.ledger, pipeline).await?;
     }
-    let keeps_copy = |id: &SinkId| {
+    let keeps_copy = |id: &&SinkId| {
         opened
             .profiles
             .get(id)
             .is_some_and(|it| it.table.keeps_copy)
     };
-    let sinks = setup
-        .sinks
-        .iter()
-        .filter(|(id, sink)| !sink.takes_dead_letters() && keeps_copy(id));
-    let sinks = Vec::from_iter(sinks.map(|(id, _)| id.clone()));
+    let sinks = Vec::from_iter(setup.record_sinks().filter(keeps_copy).cloned());
     if stored.is_none() && !state.positions().is_empty() && !setup.endpoints.is_routed() {
         history.adopted_at = Some(setup.endpoints.wall_clock().now_ms());
     }
@@ -111,7 +107,7 @@ pub(super) async fn save_first(context: &GenerationContext) -> Result<(), Stop> 
 }
 
 async fn take_marks(context: &GenerationContext) -> Result<(), Stop> {
-    let marks = context.replay.source.read().await.take_marks();
+    let marks = context.source().await.take_marks();
     let Some(copies) = &context.effects.schemas.copies else {
         return Ok(());
     };

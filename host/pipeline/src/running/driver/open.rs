@@ -41,7 +41,7 @@ pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Ope
     } else {
         Default::default()
     };
-    let source = context.replay.source.read().await;
+    let source = context.source().await;
     let corrections = source.corrections(decided.positions());
     let finished = source.finished(&corrections);
     drop(source);

@@ -52,7 +52,7 @@ impl ScanStateSaver {
             return;
         }
         self.write_due = now + SAVE_INTERVAL;
-        let Some(seen) = self.context.replay.source.read().await.scan_state() else {
+        let Some(seen) = self.context.source().await.scan_state() else {
             return;
         };
         if self.written.as_ref() != Some(&seen) {
@@ -104,7 +104,7 @@ impl ScanStateSaver {
 
     /// Saves the scan state durably. Called whenever a generation ends.
     pub(super) async fn save_last(&mut self) {
-        let seen = self.context.replay.source.read().await.scan_state();
+        let seen = self.context.source().await.scan_state();
         if let Some(seen) = seen
             && tokio::time::timeout(NOTE_WAIT, self.save(seen, true))
                 .await

@@ -74,7 +74,7 @@ impl SnapshotWait {
         let copies = context.effects.schemas.copies.as_ref()?.of_table(table)?;
         let known = copies.read(|history| history.resync.clone())?;
         let mut resync = known.clone();
-        for (topic, mut rows) in context.replay.source.read().await.snapshots() {
+        for (topic, mut rows) in context.source().await.snapshots() {
             if let Some(all) = resync.topics.get_mut(&topic) {
                 rows.first.take_if(|time| Some(*time) < known.since);
                 rows.last.take_if(|time| Some(*time) < known.since);
@@ -99,7 +99,7 @@ impl SnapshotWait {
             *self = Self::Reading;
             return Ok(());
         };
-        let partitions = context.replay.source.read().await.partitions();
+        let partitions = context.source().await.partitions();
         let is_decided = |earlier: &PartitionLag| {
             partitions.iter().any(|now| {
                 (&now.topic, now.index) == (&earlier.topic, earlier.index)

@@ -278,13 +278,9 @@ fn adapt_sinks(
 /// and there must be no steps and no `route`, which know only the first header and would mix up the
 /// columns of another.
 fn takes_headers(setup: &GenerationSetup<'_>, opened: &OpenedCommitters) -> bool {
-    let mut sinks = setup
-        .sinks
-        .iter()
-        .filter(|(_, sink)| !sink.takes_dead_letters());
     setup.settings.steps.is_empty()
         && setup.settings.route.is_none()
-        && sinks.all(|(id, _)| {
+        && setup.record_sinks().all(|id| {
             opened
                 .profiles
                 .get(id)

@@ -13,14 +13,7 @@ const PENDING: &str = "the source has truncated the table, and Weir has not empt
 
 /// Whether the source waits before a truncate.
 pub(super) async fn is_awaited(context: &GenerationContext) -> bool {
-    context.effects.schemas.copies.is_some()
-        && context
-            .replay
-            .source
-            .read()
-            .await
-            .waiting_truncate()
-            .is_some()
+    context.effects.schemas.copies.is_some() && context.source().await.waiting_truncate().is_some()
 }
 
 /// Carries out the truncate before which the source waits, if the decisions have reached it. `epoch`
@@ -30,7 +23,7 @@ pub(super) async fn carry_out(context: &GenerationContext, epoch: Epoch) -> Resu
     let Some(all) = &context.effects.schemas.copies else {
         return Ok(false);
     };
-    let waiting = context.replay.source.read().await.waiting_truncate();
+    let waiting = context.source().await.waiting_truncate();
     let Some(truncate) = waiting.filter(|it| it.is_reached) else {
         return Ok(false);
     };

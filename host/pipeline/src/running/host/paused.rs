@@ -34,20 +34,15 @@ const FIRST_WAIT: Duration = Duration::from_secs(2);
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// Follows the ledger's pauses.
+///
+/// The default watcher never reports a pause.
+#[derive(Default)]
 pub(super) struct PauseWatcher {
     pub(super) pauses: Arc<Observed<Pauses>>,
     _task: JoinSet<()>,
 }
 
 impl PauseWatcher {
-    /// A watcher that never reports a pause.
-    pub(super) fn idle() -> Self {
-        Self {
-            pauses: Arc::default(),
-            _task: JoinSet::new(),
-        }
-    }
-
     /// Reads the pauses, and keeps reading them. Returns `None` if a shutdown is requested while the
     /// ledger does not respond.
     pub(super) async fn start(

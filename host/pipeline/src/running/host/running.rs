@@ -99,7 +99,7 @@ impl<'a> RunningPipelines<'a> {
             configured: Pipelines::new(),
             states,
             tasks: JoinSet::new(),
-            pause_watcher: PauseWatcher::idle(),
+            pause_watcher: PauseWatcher::default(),
             pauses: Pauses::new(),
             paused_tasks: BTreeSet::new(),
             releases: JoinSet::new(),

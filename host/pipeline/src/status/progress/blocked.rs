@@ -94,11 +94,7 @@ impl Publisher {
     }
 
     fn blocked(&self) -> Vec<Blocked> {
-        self.all
-            .borrow()
-            .pipelines
-            .get(&self.id)
-            .map_or_default(|progress| progress.blocked.clone())
+        self.see(|progress| progress.blocked.clone())
     }
 }
 

@@ -1,12 +1,11 @@
 //! The adapter that the pipeline uses in place of a deferred sink.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
-use weir_protocol::{Code, Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
+use weir_protocol::{Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
 use weir_records::migration::{Outcome, Request};
 use weir_records::schema::{Schema, TableWishes, Wanted};
 use weir_records::sink::PARTS_FORMAT;
@@ -17,9 +16,7 @@ use super::committer::HostServices;
 use super::instance::AdapterInstance;
 use super::ledger_notes::{LedgerNotes, write_error};
 use super::spool::{PartRules, SpoolHandle};
-use super::{
-    CommitterSetup, DeferredSink, Keys, NoteCache, PartLimits, SpoolCommitter, spool_error,
-};
+use super::{CommitterSetup, DeferredSink, Keys, NoteCache, PartLimits, SpoolCommitter};
 use crate::base::clock::Age;
 use crate::base::lease::Lease;
 
@@ -109,16 +106,6 @@ pub(super) struct AdapterState {
 }
 
 impl AdapterState {
-    pub(super) fn error(&self, call: Call, code: Code, message: String) -> PluginError {
-        PluginError::new(self.sink.plugin_name(), call, code, message)
-    }
-
-    /// Converts an I/O error of a spool. `what` completes the phrase "cannot ... a spool".
-    pub(super) fn spool_error(&self, call: Call, what: &str, error: &io::Error) -> PluginError {
-        let folder = self.spools.folder.as_ref();
-        spool_error(self.sink.plugin_name(), folder, call, what, error)
-    }
-
     /// Checks that the target responds, unless it has done so before. Decided records are owed to
     /// their target, so a wrong address must be detected before the first decision.
     async fn reach_once(&self) -> Result<(), PluginError> {
@@ -143,7 +130,7 @@ impl AdapterState {
             })?;
         }
         let synced = self.notes.sync().await.map_err(write_error);
-        synced.map_err(|error| self.error(Call::Open, error.code, error.message))
+        synced.map_err(|error| self.committer.error(Call::Open, error.code, error.message))
     }
 
     async fn open_sender(&self) -> Result<Sender, PluginError> {

@@ -122,6 +122,12 @@ impl SpoolCommitter {
         PluginError::new(&self.setup.plugin_name, call, code, message)
     }
 
+    /// Converts an I/O error of a spool. `what` completes the phrase "cannot ... a spool".
+    pub(super) fn spool_error(&self, call: Call, what: &str, error: &io::Error) -> PluginError {
+        let setup = &self.setup;
+        spool_error(&setup.plugin_name, &*setup.folder, call, what, error)
+    }
+
     pub(super) fn note_error(&self, error: NoteError) -> PluginError {
         self.error(Call::Commit, error.code, error.message)
     }

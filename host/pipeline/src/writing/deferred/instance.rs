@@ -67,7 +67,7 @@ impl SinkInstance for AdapterInstance {
         let created =
             NewSpool::create(adapted.spools.folder.as_ref(), label, input.clone(), *cut).await;
         *open = Some(Box::new(created.map_err(|error| {
-            adapted.spool_error(Call::Begin, "create", &error)
+            adapted.committer.spool_error(Call::Begin, "create", &error)
         })?));
         Ok(())
     }
@@ -85,9 +85,11 @@ impl SinkInstance for AdapterInstance {
             return Err(self.out_of_order(Call::Invoke));
         };
         let added = spool.add_for(batch, profile).await;
-        added
-            .map(|()| Vec::new())
-            .map_err(|error| self.adapted.spool_error(Call::Invoke, "write", &error))
+        added.map(|()| Vec::new()).map_err(|error| {
+            self.adapted
+                .committer
+                .spool_error(Call::Invoke, "write", &error)
+        })
     }
 
     async fn precommit(&mut self, _label: &Label) -> Result<Prepared, PluginError> {
@@ -98,7 +100,11 @@ impl SinkInstance for AdapterInstance {
             return Err(self.out_of_order(Call::Precommit));
         };
         let prepared = NewSpool::finish(*spool).await;
-        prepared.map_err(|error| self.adapted.spool_error(Call::Precommit, "finish", &error))
+        prepared.map_err(|error| {
+            self.adapted
+                .committer
+                .spool_error(Call::Precommit, "finish", &error)
+        })
     }
 
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError> {
@@ -130,7 +136,7 @@ impl SinkInstance for AdapterInstance {
     }
 
     fn misuse(&self, call: Call, code: Code, message: String) -> PluginError {
-        self.adapted.error(call, code, message)
+        self.adapted.committer.error(call, code, message)
     }
 
     async fn close(self: Box<Self>) -> Result<(), PluginError> {

@@ -7,11 +7,11 @@ use weir_protocol::notes::PartFact;
 use weir_protocol::{Epoch, Label, Transaction, Verdict};
 use weir_records::{Batch, Call, PluginError, SendCall, Sender, codes};
 
+use super::SpoolCommitter;
 use super::mark;
 use super::parts::halves;
 use super::spool::{Spool, SpoolError, SpoolHandle};
 use super::verdict::{AfterError, LaterPieces, PieceAction, PieceNote, PieceState};
-use super::{CommitterSetup, SpoolCommitter, spool_error};
 use crate::base::clock::Age;
 
 use crate::effects::effect::{self, EffectError};
@@ -60,20 +60,7 @@ impl SpoolCommitter {
             Ok(sent) => sent.map(|()| Verdict::Committed),
             Err(SpoolError::Missing) => Ok(self.lost(transaction, "missing")),
             Err(SpoolError::Damaged) => Ok(self.lost(transaction, "damaged")),
-            Err(SpoolError::Failed(error)) => {
-                let CommitterSetup {
-                    plugin_name,
-                    folder,
-                    ..
-                } = &self.setup;
-                Err(spool_error(
-                    plugin_name,
-                    folder.as_ref(),
-                    Call::Commit,
-                    "read",
-                    &error,
-                ))
-            }
+            Err(SpoolError::Failed(error)) => Err(self.spool_error(Call::Commit, "read", &error)),
         };
         self.report(|progress| progress.sending_ended(transaction, answer.as_ref().err()));
         answer

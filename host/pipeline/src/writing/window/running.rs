@@ -178,7 +178,7 @@ impl RunningWindow {
 }
 
 async fn setup(context: &GenerationContext, step: WindowStep) -> WindowSetup {
-    let source = context.replay.source.read().await;
+    let source = context.source().await;
     let steps = &context.settings.steps;
     let wall_clock = context.endpoints.wall_clock();
     WindowSetup {

@@ -79,7 +79,7 @@ impl Driver<'_> {
             let sinks = keeping.map(|(id, _)| id.clone()).collect();
             let now = context.endpoints.wall_clock().now_ms();
             copies.add(sinks, &checked.tables, Some(now));
-            let source = context.replay.source.read().await;
+            let source = context.source().await;
             source.watch_changes(copies.copied_tables());
         }
         schemas.declared.add(checked.sinks.keys().filter_map(|id| {
@@ -149,7 +149,7 @@ async fn check(
         .sort_by(|one, other| one.sink.cmp(&other.sink));
     refuse_shared_targets(&context.settings, &manifest).ok()?;
     if !may_repeat_earlier_run(endpoints, &context.answers) {
-        let source = context.replay.source.read().await;
+        let source = context.source().await;
         let new = NewPipeline {
             manifest: &manifest,
             source: &**source,

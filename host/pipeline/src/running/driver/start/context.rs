@@ -144,13 +144,10 @@ fn schemas(
     opened: &OpenedCommitters,
     copies: Option<CopyTrackers>,
 ) -> SinkSchemas {
-    let of_records = setup
-        .sinks
-        .iter()
-        .filter(|(_, sink)| !sink.takes_dead_letters());
     SinkSchemas {
-        declared: of_records
-            .filter_map(|(id, _)| {
+        declared: setup
+            .record_sinks()
+            .filter_map(|id| {
                 Some((
                     id.clone(),
                     Declared::new(&setup.settings.steps, &setup.inputs, id)?,
@@ -212,12 +209,7 @@ fn batch_limits(
         records,
         ends,
     };
-    for profile in setup
-        .sinks
-        .iter()
-        .filter(|(_, sink)| !sink.takes_dead_letters())
-        .map(|(id, _)| profiles.get(id))
-    {
+    for profile in setup.record_sinks().map(|id| profiles.get(id)) {
         let bytes = profile.map_or(MAX_BATCH_BYTES, Profile::batch_bytes);
         limits.bytes = limits.bytes.min(bytes);
         let Some(profile) = profile else { continue };
