@@ -74,13 +74,6 @@ impl BucketStore {
         }
     }
 
-    fn first_page(&self, prefix: &str) -> Result<Vec<Listed>, weir_s3::Error> {
-        Ok(self
-            .client
-            .run(&self.transport, Call::list_details(prefix, None))?
-            .objects)
-    }
-
     /// Looks for the logs of table formats in each folder above the pattern. A refused listing is
     /// ignored, because the credentials may lack the privilege to list those folders.
     fn find_outer_tables(&self) -> Result<TableFormats, SourceError> {
@@ -186,9 +179,12 @@ impl ObjectStore for BucketStore {
         let Some(key) = name.strip_prefix(&self.root) else {
             return Ok(None);
         };
-        Ok(self
-            .first_page(key)
+        let first_page = self
+            .client
+            .run(&self.transport, Call::list_details(key, None));
+        Ok(first_page
             .map_err(failed)?
+            .objects
             .into_iter()
             .find(|object| object.name == key)
             .map(|object| self.entry(object)))

@@ -80,10 +80,7 @@ impl CandidateIndex {
                 continue;
             }
             let apart = |known_index: &usize| {
-                let modified_nanos = known
-                    .get(*known_index)
-                    .and_then(KnownFile::last)
-                    .and_then(|known_split| known_split.position.evidence.modified_nanos);
+                let modified_nanos = known.get(*known_index).and_then(KnownFile::modified_nanos);
                 modified_nanos.map_or(u64::MAX, |modified_nanos| {
                     modified_nanos.abs_diff(found.stamp.modified_nanos)
                 })

@@ -2,15 +2,13 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 
 use super::contents::FileContents;
+use super::finished::is_untouched;
 use super::found::FoundFile;
 use super::known::{KnownFile, KnownSplit};
 use super::ranges;
 use super::rank::{FileFacts, MatchVerdict, RankContext, rank};
-use crate::common::identity::FileStamp;
-use crate::common::position::FilePosition;
 
 /// Compares a found file with all ranges of a known file.
 pub(super) fn compare_file(
@@ -72,21 +70,8 @@ pub(super) fn unchanged_compressed(
     found: &FoundFile,
     known: &[(usize, &KnownFile)],
 ) -> Option<usize> {
-    let FileStamp {
-        inode,
-        size,
-        modified_nanos,
-        created_nanos,
-    } = found.stamp;
     let is_it = |known_file: &KnownFile| {
-        let position = known_file.last().map(|known_split| &known_split.position);
-        let same = |position: &&Arc<FilePosition>| {
-            position.evidence.compressed
-                && position.evidence.largest_size == size
-                && position.evidence.modified_nanos == Some(modified_nanos)
-                && position.evidence.created_nanos == created_nanos
-        };
-        known_file.inode() == inode && position.filter(same).is_some()
+        known_file.is_compressed() && is_untouched(known_file, found.stamp)
     };
     known
         .iter()

@@ -105,9 +105,9 @@ impl Reconciler<'_> {
         let relative = |known_file: &KnownFile| {
             known_file.matched.is_none()
                 && !known_file.is_gone()
-                && known_file.last().is_some_and(|known_split| {
-                    family(known_split.position.path()) == family(&found.path)
-                })
+                && known_file
+                    .path()
+                    .is_some_and(|path| family(path) == family(&found.path))
         };
         if self.scan.known.iter().any(relative) {
             return Err(broken(

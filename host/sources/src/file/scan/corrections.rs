@@ -116,12 +116,9 @@ impl Reconciler<'_> {
 
     /// Remembers the last bytes of a file that has unread data. Without them, a later edit could be
     /// mistaken for an append.
-    pub(super) fn note_ending(&self, known_index: usize, found_index: usize) {
+    pub(super) fn note_ending(&self, known_file: &KnownFile, found: &FoundFile) {
         let scanner = self.scan.scanner;
-        let (Some(known_split), Some(found)) = (
-            self.scan.known.get(known_index).and_then(KnownFile::last),
-            self.scan.found.get(found_index),
-        ) else {
+        let Some(known_split) = known_file.last() else {
             return;
         };
         let size = found.stamp.size;
@@ -160,10 +157,7 @@ impl Reconciler<'_> {
         else {
             return false;
         };
-        let is_touched = match known_file
-            .matched
-            .and_then(|(found_index, _)| self.scan.found.get(found_index))
-        {
+        let is_touched = match self.found_as(known_file) {
             Some(found) => {
                 found.location == FileLocation::Beyond
                     || last.position.evidence.modified_nanos != Some(found.stamp.modified_nanos)
@@ -239,10 +233,7 @@ impl Reconciler<'_> {
         if found.contents.is_none() && found.open(&BTreeSet::new()).is_err() {
             return Ok(false);
         }
-        let (Some(known_file), Some(found)) = (
-            self.scan.known.get(known_index),
-            self.scan.found.get(found_index),
-        ) else {
+        let Some((known_file, found)) = self.scan.pair(known_index, found_index) else {
             return Ok(false);
         };
         let (Some(last), Some(contents)) = (known_file.last(), &found.contents) else {

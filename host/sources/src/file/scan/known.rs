@@ -50,6 +50,11 @@ impl KnownFile {
         Some(self.last()?.position.path())
     }
 
+    /// The file's modification time, as of the last scan that found it.
+    pub(super) fn modified_nanos(&self) -> Option<u64> {
+        self.last()?.position.evidence.modified_nanos
+    }
+
     pub(super) fn is_compressed(&self) -> bool {
         self.last()
             .is_some_and(|known_split| known_split.position.evidence.compressed)

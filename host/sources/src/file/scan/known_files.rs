@@ -63,10 +63,7 @@ impl Reconciler<'_> {
     /// Warns that a file is shorter than the part already read. Either the reader got more through
     /// its open file, or a power cut lost the rest.
     fn warn_read_already(&self, known_index: usize, found_index: usize) {
-        let (Some(known_file), Some(found)) = (
-            self.scan.known.get(known_index),
-            self.scan.found.get(found_index),
-        ) else {
+        let Some((known_file, found)) = self.scan.pair(known_index, found_index) else {
             return;
         };
         let file = found.path.display();
@@ -89,10 +86,7 @@ impl Reconciler<'_> {
         found_index: usize,
     ) -> Result<(), SourceError> {
         let scanner = self.scan.scanner;
-        let (Some(known_file), Some(found)) = (
-            self.scan.known.get(known_index),
-            self.scan.found.get(found_index),
-        ) else {
+        let Some((known_file, found)) = self.scan.pair(known_index, found_index) else {
             return Ok(());
         };
         self.cache.missing.remove(&known_file.id);
@@ -169,7 +163,7 @@ impl Reconciler<'_> {
                 .map(|known_split| known_split.split.clone())
                 .collect(),
         ));
-        self.note_ending(known_index, found_index);
+        self.note_ending(known_file, found);
         Ok(())
     }
 
@@ -234,14 +228,10 @@ impl Reconciler<'_> {
     /// Whether a file was rewritten, without `follow`, before any of it was decided. This covers
     /// the cases that `corrections` cannot prove, such as an emptied file. The file then becomes a
     /// new split.
-    fn is_rewritten_before_delivery(&self, known_index: usize) -> bool {
-        let Some(known_file) =
-            self.scan.known.get(known_index).filter(|known_file| {
-                !self.scan.scanner.config.follow && known_file.splits.len() == 1
-            })
-        else {
+    fn is_rewritten_before_delivery(&self, known_file: &KnownFile) -> bool {
+        if self.scan.scanner.config.follow || known_file.splits.len() != 1 {
             return false;
-        };
+        }
         let Some(known_split) = known_file
             .last()
             .filter(|known_split| !self.decided.contains_key(&known_split.split))
@@ -314,7 +304,7 @@ impl Reconciler<'_> {
             .splits
             .iter()
             .any(|known_split| known_split.position.evidence.has_grown);
-        if has_unread && self.is_rewritten_before_delivery(known_index) {
+        if has_unread && self.is_rewritten_before_delivery(known_file) {
             // No decision names the split, so it can be forgotten.
             scanner
                 .history()
@@ -439,10 +429,7 @@ impl Reconciler<'_> {
     /// Handles a file that was truncated while no host ran, for example by a power cut. Its
     /// remaining data was already read.
     fn end_lost(&mut self, known_index: usize, found_index: usize) -> Result<(), SourceError> {
-        let (Some(known_file), Some(found)) = (
-            self.scan.known.get(known_index),
-            self.scan.found.get(found_index),
-        ) else {
+        let Some((known_file, found)) = self.scan.pair(known_index, found_index) else {
             return Ok(());
         };
         let size = found.stamp.size;
@@ -471,10 +458,7 @@ impl Reconciler<'_> {
     /// Rewinds in a file that has lost read data but still contains all decided data. The lost data
     /// counts as never seen. Returns false if decided data is missing too.
     fn rewind(&mut self, known_index: usize, found_index: usize) -> Result<bool, SourceError> {
-        let (Some(known_file), Some(found)) = (
-            self.scan.known.get(known_index),
-            self.scan.found.get(found_index),
-        ) else {
+        let Some((known_file, found)) = self.scan.pair(known_index, found_index) else {
             return Ok(false);
         };
         let Some(known_split) = known_file.last().filter(|known_split| {

@@ -120,6 +120,14 @@ impl<'a> Scan<'a> {
         })
     }
 
+    pub(super) fn pair(
+        &self,
+        known_index: usize,
+        found_index: usize,
+    ) -> Option<(&KnownFile, &FoundFile)> {
+        self.known.get(known_index).zip(self.found.get(found_index))
+    }
+
     /// Keeps only one known file, in order to open its split, and the found files that may be it.
     pub(super) fn only(&mut self, id: &FileId, before: &LastMatches) {
         self.known.retain(|known_file| known_file.id == *id);
@@ -389,21 +397,13 @@ impl<'a> Scan<'a> {
     /// Takes the most certain matches first, one file per split.
     fn match_pairs(&mut self, mut pairs: Vec<(usize, usize, MatchVerdict)>) {
         let key = |(found_index, known_index, verdict): &(usize, usize, MatchVerdict)| {
-            let position = self
-                .known
-                .get(*known_index)
-                .and_then(KnownFile::last)
-                .map(|known_split| &known_split.position);
-            let found = self.found.get(*found_index);
-            let same_path = position
-                .zip(found)
-                .is_some_and(|(position, found)| position.path() == found.path);
-            let apart = position
-                .and_then(|position| position.evidence.modified_nanos)
-                .zip(found)
-                .map_or(u64::MAX, |(then, found)| {
-                    then.abs_diff(found.stamp.modified_nanos)
-                });
+            let pair = self.pair(*known_index, *found_index);
+            let same_path = pair.is_some_and(|(known, found)| known.path() == Some(&found.path));
+            let apart = pair
+                .and_then(|(known, found)| {
+                    Some(known.modified_nanos()?.abs_diff(found.stamp.modified_nanos))
+                })
+                .unwrap_or(u64::MAX);
             (
                 std::cmp::Reverse(verdict.rank),
                 !same_path,
@@ -456,16 +456,11 @@ impl<'a> Scan<'a> {
         let Some(found) = self.found.get_mut(found_index) else {
             return Ok(Vec::new());
         };
-        let open = |known_index: &&usize| {
-            self.known
-                .get(**known_index)
-                .is_some_and(|known_file| known_file.matched.is_none())
-        };
         let known: Vec<(usize, &KnownFile)> = found
             .candidates
             .iter()
-            .filter(open)
             .filter_map(|known_index| Some((*known_index, self.known.get(*known_index)?)))
+            .filter(|(_, known_file)| known_file.matched.is_none())
             .collect();
         let reliable_creation_times = &mut self.reliable_creation_times;
         let device = found.device;
@@ -521,8 +516,8 @@ impl<'a> Scan<'a> {
         let mut verdicts = Vec::new();
         for &(known_index, known_file) in &known {
             let leads_to: Vec<PathBuf> = known_file
-                .last()
-                .map_or_default(|known_split| links(known_split.position.path()).skip(1).collect());
+                .path()
+                .map_or_default(|path| links(path).skip(1).collect());
             let identity = self.scanner.config.identity;
             let context = RankContext {
                 identity,

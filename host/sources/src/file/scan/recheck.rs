@@ -10,6 +10,7 @@ use std::collections::HashSet;
 
 use super::contents::FileContents;
 use super::found::FoundFile;
+use super::known::KnownFile;
 use super::matching::Scan;
 use super::names::family;
 use super::rank::MatchRank;
@@ -30,7 +31,7 @@ impl Scan<'_> {
             .iter()
             .filter(|known_file| known_file.matched.is_none() && !known_file.is_gone());
         let families: HashSet<String> = new
-            .chain(missing.filter_map(|known_file| Some(known_file.last()?.position.path())))
+            .chain(missing.filter_map(KnownFile::path))
             .map(family)
             .collect();
         if families.is_empty() {

@@ -54,10 +54,7 @@ impl Reconciler<'_> {
             .then(|| self.last_delivered())
             .flatten();
         for (found_index, known_index) in pairs {
-            let (Some(known_file), Some(found)) = (
-                self.scan.known.get(known_index),
-                self.scan.found.get(found_index),
-            ) else {
+            let Some((known_file, found)) = self.scan.pair(known_index, found_index) else {
                 continue;
             };
             // A followed file's records may be on their way to the sinks.
@@ -115,7 +112,7 @@ impl Reconciler<'_> {
         })
     }
 
-    fn found_as(&self, known_file: &KnownFile) -> Option<&FoundFile> {
+    pub(super) fn found_as(&self, known_file: &KnownFile) -> Option<&FoundFile> {
         let (found_index, _) = known_file.matched?;
         self.scan.found.get(found_index)
     }
@@ -164,10 +161,7 @@ impl Reconciler<'_> {
                     })
                 })
                 .max_by_key(|(_, known_file)| {
-                    let modified_nanos = known_file
-                        .last()
-                        .and_then(|last| last.position.evidence.modified_nanos);
-                    (!known_file.is_gone(), modified_nanos)
+                    (!known_file.is_gone(), known_file.modified_nanos())
                 })?;
             Some((found_index, *known_index))
         });

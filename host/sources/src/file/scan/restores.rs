@@ -42,7 +42,6 @@ impl Reconciler<'_> {
         let absent = self
             .lookup
             .absent
-            .0
             .get(&before_rotation(&found.path))
             .into_iter()
             .flatten();
