@@ -17,6 +17,11 @@ pub trait Catalog {
     /// plugins that the file names.
     fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, UnusablePlugin>>;
 
+    /// A sink plugin's description, if the plugin exists and can be used.
+    fn usable(&self, plugin: &str) -> Option<&dyn PluginFacts> {
+        self.facts(plugin)?.ok()
+    }
+
     /// The names of the plugins that may be steps, sorted.
     fn step_names(&self) -> Vec<String>;
 
@@ -95,6 +100,14 @@ pub struct PluginSet<P> {
     pub used: BTreeMap<String, Result<P, EngineError>>,
 }
 
+impl<P> PluginSet<P> {
+    fn loaded(&self) -> impl Iterator<Item = (String, &P)> {
+        self.used
+            .iter()
+            .filter_map(|(name, plugin)| Some((name.clone(), plugin.as_ref().ok()?)))
+    }
+}
+
 impl<P> Default for PluginSet<P> {
     fn default() -> Self {
         Self {
@@ -107,25 +120,16 @@ impl<P> Default for PluginSet<P> {
 impl LoadedPlugins {
     /// The SHA-256 of each plugin that could be loaded.
     pub fn digests(&self) -> BTreeMap<String, Hash> {
-        let sinks = self
-            .sinks
-            .used
-            .iter()
-            .filter_map(|(name, sink)| Some((name.clone(), sink.as_ref().ok()?.digest())));
-        let steps = self
-            .steps
-            .used
-            .iter()
-            .filter_map(|(name, step)| Some((name.clone(), step.as_ref().ok()?.digest())));
+        let sinks = self.sinks.loaded().map(|(name, it)| (name, it.digest()));
+        let steps = self.steps.loaded().map(|(name, it)| (name, it.digest()));
         sinks.chain(steps).collect()
     }
 
     /// The sink plugins that could be loaded.
     pub fn sink_plugins(&self) -> BTreeMap<String, Plugin> {
         self.sinks
-            .used
-            .iter()
-            .filter_map(|(name, plugin)| Some((name.clone(), plugin.as_ref().ok()?.clone())))
+            .loaded()
+            .map(|(name, plugin)| (name, plugin.clone()))
             .collect()
     }
 }

@@ -8,9 +8,9 @@ use weir_sources::kafka::KafkaSourceConfig;
 use weir_sources::{DELETED, SourceConfig, SourceKind};
 
 use crate::catalog::{Catalog, PluginFacts};
-use crate::draft::{Draft, keys, under};
+use crate::draft::{Draft, under};
 use crate::hints::Hint;
-use crate::node::{PathSegment, YamlNode};
+use crate::node::PathSegment;
 use crate::{SinkConfig, codes};
 
 /// How a sink with the key `deleted` handles change streams.
@@ -30,10 +30,8 @@ impl Hint for ChangeSupport {
 /// Adds the options with which a sink behind a change stream applies deletes, unless its config
 /// has `deleted`, or the sink stores each change as a row by default.
 pub(crate) fn apply_deletes(sink: &mut SinkConfig, catalog: &dyn Catalog) {
-    let Some(Ok(facts)) = catalog.facts(&sink.plugin) else {
-        return;
-    };
-    let Ok(Value::Object(mut config)) = sink.config_json.parse() else {
+    let (Some(facts), Value::Object(mut config)) = (catalog.usable(&sink.plugin), sink.config())
+    else {
         return;
     };
     let is_optional = ChangeSupport::of(facts).is_some_and(|support| support.optional);
@@ -57,12 +55,10 @@ pub(crate) fn add_version<'a>(
     catalog: &dyn Catalog,
 ) {
     let steps = draft.item_paths(&under(at_pipeline, "steps"));
-    let has_only_filters = steps
-        .iter()
-        .all(|it| draft.node(&under(it, "filter")).is_some());
+    let has_only_filters = steps.iter().all(|it| draft.has(it, "filter"));
     let may_want_version = |sink: &SinkConfig| {
-        let config: Value = sink.config_json.parse().unwrap_or_default();
-        let facts = catalog.facts(&sink.plugin).and_then(Result::ok);
+        let config = sink.config();
+        let facts = catalog.usable(&sink.plugin);
         facts.is_some_and(PluginFacts::may_take_version)
             && config.get("version").is_none()
             && config.get("deleted") != Some(&json!(false))
@@ -90,14 +86,14 @@ impl SinkConfig {
 
 /// Whether a sink's config names the field that marks a delete.
 pub(crate) fn has_delete_marker(sink: &SinkConfig) -> bool {
-    let config: Value = sink.config_json.parse().unwrap_or_default();
+    let config = sink.config();
     let field = config.get("deleted").and_then(Value::as_str);
     field.is_some_and(|field| field != "false")
 }
 
 /// The columns in a sink's option `key`.
 pub(crate) fn key(sink: &SinkConfig) -> Vec<String> {
-    let config: Value = sink.config_json.parse().unwrap_or_default();
+    let config = sink.config();
     let key = config.get("key").and_then(|key| Vec::deserialize(key).ok());
     key.unwrap_or_default()
 }
@@ -108,11 +104,11 @@ fn has_upsert_mode(facts: &dyn PluginFacts) -> bool {
 
 /// Whether a sink keeps the last record of each key, and has no version to tell which that is.
 pub(crate) fn needs_order(sink: &SinkConfig, catalog: &dyn Catalog) -> bool {
-    let config: Value = sink.config_json.parse().unwrap_or_default();
+    let config = sink.config();
     let is_keyed = config.get("mode").is_some_and(|mode| mode == "upsert")
         || config.get("deleted").is_some_and(Value::is_string)
         || config.pointer("/key/0").is_some();
-    let facts = catalog.facts(&sink.plugin).and_then(Result::ok);
+    let facts = catalog.usable(&sink.plugin);
     is_keyed && config.get("version").is_none() && facts.is_some_and(|it| has_key(it, "version"))
 }
 
@@ -124,58 +120,51 @@ pub(crate) fn check(
     source: Option<&SourceConfig>,
     catalog: &dyn Catalog,
 ) {
-    let Some(source) = source else {
+    let Some(source) = source
+        .map(SourceConfig::kind)
+        .filter(|it| it.gives_changes())
+    else {
         return;
     };
-    if !source.kind().gives_changes() {
-        return;
-    }
     let steps = draft.item_paths(&under(at_pipeline, "steps"));
-    if let Some(at) = steps
-        .iter()
-        .map(|step| under(step, "window"))
-        .find(|at| draft.node(at).is_some())
-    {
+    if let Some(step) = steps.iter().find(|step| draft.has(step, "window")) {
         let message = "a window cannot aggregate a change stream: it would count each update and \
                        each delete as another record";
         let help = "copy the table to the target, and aggregate its rows there";
-        draft.refuse::<()>(&at, codes::CONFIG_CHANGES, message.to_owned(), help);
+        draft.add_error(&under(step, "window"), codes::CONFIG_CHANGES, message, help);
     }
-    let at_sinks = under(at_pipeline, "sinks");
     let mut has_copy = false;
-    for name in keys(draft.node(&at_sinks)) {
-        let at_sink = under(&at_sinks, &name);
+    for (at_sink, name) in draft.entry_paths(&under(at_pipeline, "sinks")) {
         let facts = draft.plugin_facts(&at_sink, catalog);
         let Some(facts) = facts.filter(|facts| has_key(*facts, "deleted")) else {
             continue;
         };
         let support = ChangeSupport::of(facts).unwrap_or_default();
         let at_config = under(&at_sink, "config");
-        if support.optional && draft.node(&under(&at_config, "deleted")).is_none() {
+        if support.optional && !draft.has(&at_config, "deleted") {
             continue;
         }
-        if source.kind().omits_unchanged() {
+        if source.omits_unchanged() {
             check_keeps_omitted_values(draft, &at_config, &name, facts);
         }
         has_copy |= applies_deletes(draft, &at_config);
         check_deleted_field(draft, &at_config, facts, !steps.is_empty());
     }
     for step in steps.iter().filter(|_| has_copy) {
-        let at_filter = under(step, "filter");
-        if draft.node(&at_filter).is_some() && draft.node(&under(step, "failing")).is_none() {
+        if draft.has(step, "filter") && !draft.has(step, "failing") {
             let message = "a sink keeps a copy of the table, so this filter must say what happens \
                            to a row that fails it";
             let help = "add `failing: delete` to the step, so that such a row leaves the copy. Or \
                         add `failing: drop`, so that only the change is dropped, and the copy keeps \
                         the row as it is";
-            draft.refuse::<()>(&at_filter, codes::CONFIG_CHANGES, message.to_owned(), help);
+            draft.add_error(&under(step, "filter"), codes::CONFIG_CHANGES, message, help);
         }
     }
 }
 
 /// Whether a sink with the option `deleted` applies deletes, as it does unless that is `false`.
 fn applies_deletes(draft: &Draft, at_config: &[PathSegment]) -> bool {
-    let deleted = draft.node(&under(at_config, "deleted"));
+    let deleted = draft.child(at_config, "deleted");
     deleted.is_none_or(|field| field.to_json() != false)
 }
 
@@ -191,8 +180,7 @@ pub(crate) fn keeps_missing_fields(
 }
 
 fn setting<'d>(draft: &'d Draft, at_config: &[PathSegment], key: &str) -> Option<&'d str> {
-    let value = draft.node(&under(at_config, key))?;
-    YamlNode::text(value).map(|value| value.text.as_str())
+    draft.node(at_config)?.text_of(key)
 }
 
 /// Refuses a sink that would overwrite the values which a source with `unchanged: omit` leaves out.
@@ -208,7 +196,7 @@ fn check_keeps_omitted_values(
     let help = "write `missing_fields: default` in the sink's config. If the sink cannot keep \
                 stored values, remove `unchanged` from the source, and set `REPLICA IDENTITY \
                 FULL` on the source table";
-    draft.refuse::<()>(
+    draft.add_error(
         at_config,
         codes::CONFIG_CHANGES,
         format!(
@@ -238,10 +226,10 @@ fn check_deleted_field(
         {
             let message = "in this mode, the sink would ignore the deletes of the change stream";
             let help = "remove `mode`, or write `deleted: false` to keep every change as a row";
-            draft.refuse::<()>(
+            draft.add_error(
                 &under(at_config, "mode"),
                 codes::CONFIG_CHANGES,
-                message.to_owned(),
+                message,
                 help,
             );
         }
@@ -250,8 +238,8 @@ fn check_deleted_field(
     let names_another_field =
         !field.has_missing_variable() && field.text().is_some_and(|field| field.text != DELETED);
     if names_another_field && !has_steps {
-        let message = "the records of the change stream have no field with this name".to_owned();
-        draft.refuse::<()>(&at_deleted, codes::CONFIG_CHANGES, message, &help);
+        let message = "the records of the change stream have no field with this name";
+        draft.add_error(&at_deleted, codes::CONFIG_CHANGES, message, &help);
     }
 }
 

@@ -8,7 +8,7 @@ use weir_ledger::PostgresUrl;
 use weir_pipeline::lease::SHORTEST_LEASE_PERIOD;
 
 use crate::catalog::Catalog;
-use crate::draft::{Draft, under};
+use crate::draft::{Draft, key_path, under};
 use crate::node::PathSegment;
 use crate::report::Report;
 use crate::{Config, LeaseConfig, LedgerConfig, codes, raw, variables};
@@ -21,7 +21,7 @@ impl Draft {
         let lease = self.read_lease();
         let plugins = self.read_plugins_folder();
         let admin = self.read_admin();
-        let admin_hides_values = match self.value_at(&[PathSegment::Key("admin".to_owned())]) {
+        let admin_hides_values = match self.value_at(&key_path(&["admin"])) {
             Some(raw::Admin::Full(access)) => access.remote && !access.show_values,
             Some(raw::Admin::Address(_)) | None => false,
         };
@@ -43,45 +43,34 @@ impl Draft {
                     patterns,
                 })
             }
-            _ => Err(Report::new(&self.file, &self.text, self.errors)),
+            _ => Err(self.report()),
         }
     }
 
     /// Reads only the key `ledger`, for commands that need nothing else.
     pub fn ledger(mut self) -> Result<LedgerConfig, Report> {
         let ledger = self.read_ledger();
-        let is_written = self.root.get("ledger").is_some();
-        let Self {
-            file, text, errors, ..
-        } = self;
-        ledger.ok_or_else(|| {
-            let errors = errors
-                .into_iter()
-                .filter(|error| error.path == "ledger" || error.path.is_empty() || !is_written)
-                .collect();
-            Report::new(&file, &text, errors)
-        })
+        if self.root.get("ledger").is_some() {
+            self.errors
+                .retain(|error| error.path == "ledger" || error.path.is_empty());
+        }
+        ledger.ok_or_else(|| self.report())
     }
 
     /// Reads only the address of the admin server. Returns `Ok(None)` if the server is off.
     pub fn admin(mut self) -> Result<Option<SocketAddr>, Report> {
         let admin = self.read_admin();
-        let Self {
-            file, text, errors, ..
-        } = self;
-        let errors: Vec<_> = errors
-            .into_iter()
-            .filter(|error| error.path.starts_with("admin") || error.path.is_empty())
-            .collect();
-        if errors.is_empty() {
+        self.errors
+            .retain(|error| error.path.starts_with("admin") || error.path.is_empty());
+        if self.errors.is_empty() {
             Ok(admin)
         } else {
-            Err(Report::new(&file, &text, errors))
+            Err(self.report())
         }
     }
 
     fn read_ledger(&mut self) -> Option<LedgerConfig> {
-        let at = [PathSegment::Key("ledger".to_owned())];
+        let at = key_path(&["ledger"]);
         // The default does not apply if the top level has an error, because an unknown key there
         // may be a misspelt `ledger`.
         let has_default =
@@ -103,12 +92,7 @@ impl Draft {
                 Err(message) => {
                     let help = "write `postgres://USER@HOST/DATABASE`, with a password as \
                                 `${VARIABLE}` after the user, or in `~/.pgpass`";
-                    self.refuse(
-                        &at,
-                        codes::CONFIG_BAD_VALUE,
-                        format!("the ledger's URL is invalid: {message}"),
-                        help,
-                    )
+                    self.refuse_value(&at, format!("the ledger's URL is invalid: {message}"), help)
                 }
             };
         }
@@ -132,9 +116,8 @@ impl Draft {
             } else {
                 shown
             };
-            return self.refuse(
+            return self.refuse_value(
                 at,
-                codes::CONFIG_BAD_VALUE,
                 format!("{shown} is not a ledger URL"),
                 "write `sqlite://` and the path of a file, without options, such as \
                  `sqlite://weir.db`, or `postgres://USER@HOST/DATABASE`",
@@ -142,9 +125,8 @@ impl Draft {
         };
         let path = self.absolute(path);
         if path.is_dir() {
-            return self.refuse(
+            return self.refuse_value(
                 at,
-                codes::CONFIG_BAD_VALUE,
                 format!("{shown} is a folder"),
                 "write the path of a file, such as `sqlite://weir.db`",
             );
@@ -166,20 +148,14 @@ impl Draft {
     }
 
     fn read_lease(&mut self) -> Option<LeaseConfig> {
-        let at = [PathSegment::Key("lease".to_owned())];
+        let at = key_path(&["lease"]);
         let period = self
             .value_or(&at, "period", raw::Lease::default().period)?
             .0;
         if period < SHORTEST_LEASE_PERIOD {
             let message = "`period` is too short: a standby would take over from a host that is \
-                           only busy"
-                .to_owned();
-            return self.refuse(
-                &under(&at, "period"),
-                codes::CONFIG_BAD_VALUE,
-                message,
-                "write at least `1s`",
-            );
+                           only busy";
+            return self.refuse_value(&under(&at, "period"), message, "write at least `1s`");
         }
         Some(LeaseConfig { period })
     }
@@ -187,7 +163,7 @@ impl Draft {
     fn read_plugins_folder(&mut self) -> Option<PathBuf> {
         let folder = self.plugins_folder()?;
         if self.names_plugins_folder() && !folder.is_dir() {
-            let at = [PathSegment::Key("plugins".to_owned())];
+            let at = key_path(&["plugins"]);
             let message = format!(
                 "the folder of plugins, {}, does not exist",
                 self.shown_path(&at, &folder)
@@ -200,35 +176,23 @@ impl Draft {
     }
 
     fn read_admin(&mut self) -> Option<SocketAddr> {
-        let at = [PathSegment::Key("admin".to_owned())];
-        let (at, access) = match self.value_at(&at)? {
-            raw::Admin::Address(listen) => (
-                at.to_vec(),
-                raw::AdminAccess {
-                    listen,
-                    remote: false,
-                    show_values: false,
-                },
-            ),
-            raw::Admin::Full(access) => (under(&at, "listen"), access),
+        let at = key_path(&["admin"]);
+        let (at, listen, is_remote) = match self.value_at(&at)? {
+            raw::Admin::Address(listen) => (at, listen, false),
+            raw::Admin::Full(access) => (under(&at, "listen"), access.listen, access.remote),
         };
         let shown = self.shown(&at);
-        let Ok(address) = access.listen.parse::<SocketAddr>() else {
+        let Ok(address) = listen.parse::<SocketAddr>() else {
             let message = format!("{shown} is not an IP address with a port");
-            return self.refuse(
-                &at,
-                codes::CONFIG_BAD_VALUE,
-                message,
-                "write both, such as `127.0.0.1:8077`",
-            );
+            return self.refuse_value(&at, message, "write both, such as `127.0.0.1:8077`");
         };
-        if !address.ip().is_loopback() && !access.remote {
+        if !address.ip().is_loopback() && !is_remote {
             let message = format!(
                 "other machines can reach {shown}, and the admin server has no authentication"
             );
             let help = "write `127.0.0.1` and a port. To let any client read the status and \
                         request checkpoints, write `{ listen: \"ADDRESS:PORT\", remote: true }`";
-            return self.refuse(&at, codes::CONFIG_BAD_VALUE, message, help);
+            return self.refuse_value(&at, message, help);
         }
         Some(address)
     }

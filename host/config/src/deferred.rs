@@ -23,12 +23,8 @@ impl Draft {
         catalog: &dyn Catalog,
     ) -> Option<PathBuf> {
         let at_spool = under(at_pipeline, "spool");
-        let named = self
-            .value_or::<Option<String>>(&at_spool, "folder", None)?
-            .map(|path| self.absolute(&path));
-        match (named, ledger) {
-            (Some(folder), _) if folder.is_dir() => Some(folder),
-            (Some(folder), _) => self.refuse_missing_folder(&under(&at_spool, "folder"), &folder),
+        match (self.read_existing_folder(&at_spool)?, ledger) {
+            (Some(folder), _) => Some(folder),
             (None, LedgerConfig::Sqlite { path }) => Some(path.with_added_extension("spool")),
             (None, LedgerConfig::Postgres { .. }) => {
                 let sink = self.first_deferred_sink(at_pipeline, catalog)?;
@@ -43,6 +39,18 @@ impl Draft {
                     "add `spool: { folder: ./spool }`; the folder may be on a local disk",
                 )
             }
+        }
+    }
+
+    /// Reads the key `folder` of the mapping at `at`. Returns `Some(None)` if the key is absent, and
+    /// `None` after an error.
+    pub(crate) fn read_existing_folder(&mut self, at: &[PathSegment]) -> Option<Option<PathBuf>> {
+        let written: Option<String> = self.value_or(at, "folder", None)?;
+        match written.map(|path| self.absolute(&path)) {
+            Some(folder) if !folder.is_dir() => {
+                self.refuse_missing_folder(&under(at, "folder"), &folder)
+            }
+            folder => Some(folder),
         }
     }
 
@@ -69,7 +77,7 @@ impl Draft {
         has_spools: bool,
     ) -> Option<SetAsideConfig> {
         let at = under(&[], "set_aside");
-        let Some(raw::SetAside { folder, at_most }) = self.value_at::<raw::SetAside>(&at) else {
+        let Some(raw::SetAside { folder, at_most }) = self.value_at(&at) else {
             return Some(SetAsideConfig {
                 folder: dead_letter?.output_folder()?.join(REFUSED_PARTS),
                 at_most: raw::default_set_aside_at_most().0,
@@ -79,7 +87,7 @@ impl Draft {
             return self.refuse(
                 &at,
                 codes::CONFIG_NOT_ON_FLINK,
-                "`set-aside` needs a deferred sink and exactly-once delivery".to_owned(),
+                "`set-aside` needs a deferred sink and exactly-once delivery",
                 "remove it",
             );
         }

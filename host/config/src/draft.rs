@@ -57,27 +57,18 @@ impl Draft {
         text: String,
         variables: &dyn Variables,
     ) -> Result<Self, Report> {
-        Self::from_text_with_schema(file, folder, text, variables, &file_schema())
+        Self::parse(file, folder, text, variables, &file_schema(), Copies::new())
     }
 
     /// Parses a text, expands it, and validates it against `schema`. The file of `weir verify` and
     /// a worker's options have their own schemas.
-    pub(crate) fn from_text_with_schema(
+    pub(crate) fn parse(
         file: &Path,
         folder: PathBuf,
         text: String,
         variables: &dyn Variables,
         schema: &serde_json::Value,
-    ) -> Result<Self, Report> {
-        Self::parse(file, folder, text, variables, (schema, Copies::new()))
-    }
-
-    fn parse(
-        file: &Path,
-        folder: PathBuf,
-        text: String,
-        variables: &dyn Variables,
-        (schema, copies): (&serde_json::Value, Copies),
+        copies: Copies,
     ) -> Result<Self, Report> {
         let mut errors = Vec::new();
         let Some(mut root) = yaml::parse(&text, &mut errors) else {
@@ -95,13 +86,11 @@ impl Draft {
         passwords::register(&root);
         match CompiledSchema::new(schema) {
             Ok(schema) => errors.extend(schema.check(SchemaOwner::File, &text, &mut root, &[])),
-            Err(error) => errors.push(ConfigError {
-                code: codes::INTERNAL,
-                message: format!("the schema of the configuration is broken: {error}"),
-                help: "report it; this is a bug".to_owned(),
-                location: None,
-                path: String::new(),
-            }),
+            Err(error) => errors.push(ConfigError::new(
+                codes::INTERNAL,
+                format!("the schema of the configuration is broken: {error}"),
+                "report it; this is a bug",
+            )),
         }
         Ok(Self {
             file: file.to_owned(),
@@ -133,25 +122,14 @@ impl Draft {
 
     /// The names of the plugins that the sinks and dead-letter sinks of all pipelines use.
     pub fn plugins_used(&self) -> BTreeSet<String> {
-        let pipelines = self
-            .root
-            .get("pipelines")
-            .map(YamlNode::entries)
-            .unwrap_or_default();
-        let sinks = pipelines
-            .iter()
-            .filter_map(|pipeline| pipeline.node.get("sinks"))
-            .flat_map(YamlNode::entries)
-            .map(|sink| &sink.node);
-        let dead_letter_sinks = pipelines
-            .iter()
-            .filter_map(|pipeline| pipeline.node.get("dead_letter"));
-        sinks
-            .chain(dead_letter_sinks)
-            .filter_map(|sink| sink.get("plugin"))
-            .filter_map(|node| node.text())
-            .map(|text| text.text.clone())
-            .collect()
+        let mut plugins = BTreeSet::new();
+        for pipeline in self.root.entries_of("pipelines") {
+            let sinks = pipeline.node.entries_of("sinks").iter().map(|it| &it.node);
+            for sink in sinks.chain(pipeline.node.get("dead_letter")) {
+                plugins.extend(sink.text_of("plugin").map(str::to_owned));
+            }
+        }
+        plugins
     }
 
     /// The names of the plugins that the steps of all pipelines need.
@@ -165,9 +143,7 @@ impl Draft {
     /// The names of the plugins that one pipeline's steps need.
     pub fn step_plugins_of(&self, pipeline: &str) -> BTreeSet<String> {
         let all = self
-            .root
-            .get("pipelines")
-            .and_then(|pipelines| pipelines.get(pipeline)?.get("steps"))
+            .child(&pipeline_path(pipeline), "steps")
             .into_iter()
             .flat_map(YamlNode::list);
         all.filter_map(steps::plugin_name)
@@ -184,13 +160,7 @@ impl Draft {
     pub fn with_copies(&self, copies: Copies, variables: &dyn Variables) -> Result<Self, Report> {
         let folder = self.folder.clone();
         let text = self.text.clone();
-        Self::parse(
-            &self.file,
-            folder,
-            text,
-            variables,
-            (&file_schema(), copies),
-        )
+        Self::parse(&self.file, folder, text, variables, &file_schema(), copies)
     }
 
     /// The files that the configuration reads with `${file:PATH}`.
@@ -235,11 +205,7 @@ impl Draft {
 
     /// Whether the file has this pipeline, or a pattern that could have made it.
     pub fn may_have(&self, pipeline: &str) -> bool {
-        self.root
-            .get("pipelines")
-            .and_then(|all| all.get(pipeline))
-            .is_some()
-            || self.pattern_of(pipeline).is_some()
+        self.node(&pipeline_path(pipeline)).is_some() || self.pattern_of(pipeline).is_some()
     }
 
     /// Whether this is the name of a pipeline whose `each` is a pattern.
@@ -260,6 +226,22 @@ impl Draft {
         descend(&self.root, at).map(|(node, _)| node)
     }
 
+    /// The value of `key` in the mapping at `at`, whether or not it has errors.
+    pub(crate) fn child(&self, at: &[PathSegment], key: &str) -> Option<&YamlNode> {
+        self.node(at)?.get(key)
+    }
+
+    /// Whether the mapping at `at` has `key`.
+    pub(crate) fn has(&self, at: &[PathSegment], key: &str) -> bool {
+        self.child(at, key).is_some()
+    }
+
+    /// The path and the key of each entry of the mapping at `at`, in file order.
+    pub(crate) fn entry_paths(&self, at: &[PathSegment]) -> Vec<(Vec<PathSegment>, String)> {
+        let names = keys(self.node(at)).into_iter();
+        names.map(|name| (under(at, &name), name)).collect()
+    }
+
     /// The value at a path as an error message quotes it, or an empty string if there is none.
     pub(crate) fn shown(&self, at: &[PathSegment]) -> String {
         self.node(at)
@@ -270,11 +252,7 @@ impl Draft {
     /// The path and the name of each sink of a pipeline. The dead-letter sink comes last, and is
     /// listed even if the pipeline has none.
     pub(crate) fn all_sinks(&self, at_pipeline: &[PathSegment]) -> Vec<(Vec<PathSegment>, String)> {
-        let at_sinks = under(at_pipeline, "sinks");
-        let mut sinks: Vec<_> = keys(self.node(&at_sinks))
-            .into_iter()
-            .map(|name| (under(&at_sinks, &name), name))
-            .collect();
+        let mut sinks = self.entry_paths(&under(at_pipeline, "sinks"));
         sinks.push((
             under(at_pipeline, DEAD_LETTER_SINK),
             DEAD_LETTER_SINK.to_owned(),
@@ -288,8 +266,7 @@ impl Draft {
         at_sink: &[PathSegment],
         catalog: &'c dyn Catalog,
     ) -> Option<&'c dyn PluginFacts> {
-        let plugin = self.node(&under(at_sink, "plugin"))?.text()?;
-        catalog.facts(&plugin.text)?.ok()
+        catalog.usable(self.node(at_sink)?.text_of("plugin")?)
     }
 
     /// The path of each item of the list at `at`.
@@ -312,7 +289,7 @@ impl Draft {
             Err(error) => self.refuse_quoting(
                 at,
                 codes::CONFIG_BAD_VALUE,
-                error.to_string(),
+                &error.to_string(),
                 "see docs/reference/configuration.md for the allowed values",
             ),
         }
@@ -364,24 +341,39 @@ impl Draft {
         })
     }
 
-    /// Adds an error at a path, or at its nearest existing ancestor. Always returns `None`, so that
-    /// a function which reads a value can return the result directly.
+    /// Adds an error at a path, or at its nearest existing ancestor.
+    pub(crate) fn add_error(
+        &mut self,
+        at: &[PathSegment],
+        code: Code,
+        message: impl Into<String>,
+        help: &str,
+    ) {
+        let error = ConfigError::new(code, message, help).at(self.location(at), at);
+        self.errors.push(error);
+    }
+
+    /// Adds an error and returns `None`, so that a function which reads a value can return the
+    /// result directly.
     pub(crate) fn refuse<T>(
         &mut self,
         at: &[PathSegment],
         code: Code,
-        message: String,
+        message: impl Into<String>,
         help: &str,
     ) -> Option<T> {
-        let location = self.location(at);
-        self.errors.push(ConfigError {
-            code,
-            message,
-            help: help.to_owned(),
-            location,
-            path: path_text(at),
-        });
+        self.add_error(at, code, message, help);
         None
+    }
+
+    /// Like [`Self::refuse`], for the most common error: a value that is not allowed.
+    pub(crate) fn refuse_value<T>(
+        &mut self,
+        at: &[PathSegment],
+        message: impl Into<String>,
+        help: &str,
+    ) -> Option<T> {
+        self.refuse(at, codes::CONFIG_BAD_VALUE, message, help)
     }
 
     /// Adds an error whose message may quote the value at `at`. If that value contains a variable,
@@ -390,11 +382,11 @@ impl Draft {
         &mut self,
         at: &[PathSegment],
         code: Code,
-        message: String,
+        message: &str,
         help: &str,
     ) -> Option<T> {
         let message = if self.node(at).is_some_and(YamlNode::holds_variables) {
-            "this value is not allowed here".to_owned()
+            "this value is not allowed here"
         } else {
             message
         };
@@ -436,11 +428,20 @@ impl Draft {
     }
 }
 
+/// The path that consists of these keys.
+pub(crate) fn key_path(keys: &[&str]) -> Vec<PathSegment> {
+    keys.iter()
+        .map(|key| PathSegment::Key(key.to_string()))
+        .collect()
+}
+
+pub(crate) fn pipeline_path(pipeline: &str) -> Vec<PathSegment> {
+    key_path(&["pipelines", pipeline])
+}
+
 /// Appends a key to a path.
 pub(crate) fn under(at: &[PathSegment], key: &str) -> Vec<PathSegment> {
-    let mut path = at.to_vec();
-    path.push(PathSegment::Key(key.to_owned()));
-    path
+    [at, &key_path(&[key])].concat()
 }
 
 /// The keys of a mapping in file order. Empty if the node is absent or not a mapping.
@@ -455,14 +456,8 @@ pub(crate) fn keys(node: Option<&YamlNode>) -> Vec<String> {
 /// Reads a configuration file, and returns its absolute folder and its text. `example` completes
 /// the advice "… one to begin with", which tells the user where to get such a file.
 pub(crate) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String), Report> {
-    let report = |message: String, help: String| {
-        let error = ConfigError {
-            code: codes::CONFIG_UNREADABLE,
-            message,
-            help,
-            location: None,
-            path: String::new(),
-        };
+    let report = |message: String, help: &str| {
+        let error = ConfigError::new(codes::CONFIG_UNREADABLE, message, help);
         Report::new(file, "", vec![error])
     };
     let unreadable = |message: String| {
@@ -475,7 +470,7 @@ pub(crate) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String),
             help +=
                 &format!(". To run only the pipeline {name}, write `weir run --pipeline {name}`");
         }
-        report(message, help)
+        report(message, &help)
     };
     let bytes = read_at_most(file, MAX_FILE_BYTES)
         .map_err(|error| unreadable(format!("the file cannot be read: {error}")))?;
@@ -485,8 +480,7 @@ pub(crate) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String),
         )));
     }
     let text = String::from_utf8(bytes).map_err(|error| {
-        let help = "save it as UTF-8: editors on Windows ask for the encoding under \"Save as\""
-            .to_owned();
+        let help = "save it as UTF-8: editors on Windows ask for the encoding under \"Save as\"";
         let is_utf16 =
             error.as_bytes().starts_with(b"\xff\xfe") || error.as_bytes().starts_with(b"\xfe\xff");
         let message = if is_utf16 {

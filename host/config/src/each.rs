@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use weir_protocol::Code;
 
 use crate::codes;
-use crate::node::{FileLocation, MapEntry, PathSegment, YamlNode, YamlValue, descend_mut};
+use crate::draft::key_path;
+use crate::node::{FileLocation, MapEntry, YamlNode, YamlValue, descend_mut};
 use crate::report::ConfigError;
 use crate::topic_pattern::Copies;
 pub(crate) use pattern::{SAMPLE_NAME, WrittenPattern};
@@ -27,10 +28,8 @@ pub(crate) fn expand(
     found: &Copies,
     errors: &mut Vec<ConfigError>,
 ) -> BTreeMap<String, WrittenPattern> {
-    let Some(YamlNode {
-        value: YamlValue::Map(pipelines),
-        ..
-    }) = descend_mut(root, &[PathSegment::Key("pipelines".to_owned())])
+    let Some(YamlValue::Map(pipelines)) =
+        descend_mut(root, &key_path(&["pipelines"])).map(|node| &mut node.value)
     else {
         return BTreeMap::new();
     };
@@ -72,11 +71,7 @@ impl EachExpansion<'_> {
         let YamlValue::Map(keys) = &mut template.node.value else {
             return vec![template];
         };
-        let Some(list) = keys
-            .iter()
-            .position(|entry| entry.key == KEY)
-            .map(|index| keys.remove(index))
-        else {
+        let Some(list) = keys.extract_if(.., |entry| entry.key == KEY).next() else {
             return vec![template];
         };
         if list.node.is_map() || list.node.text().is_some_and(|it| it.text.contains('*')) {
@@ -108,7 +103,7 @@ impl EachExpansion<'_> {
                 &template,
                 list.key_location,
                 codes::CONFIG_BAD_VALUE,
-                message.to_owned(),
+                message,
                 help,
             );
             return vec![sample];
@@ -141,7 +136,7 @@ impl EachExpansion<'_> {
                     template,
                     item.location,
                     codes::CONFIG_BAD_VALUE,
-                    "this is not a valid entry of `each`".to_owned(),
+                    "this is not a valid entry of `each`",
                     help,
                 );
                 return None;
@@ -156,7 +151,7 @@ impl EachExpansion<'_> {
                 template,
                 item.location,
                 codes::CONFIG_BAD_NAME,
-                "this is not a valid name in `each`".to_owned(),
+                "this is not a valid name in `each`",
                 help,
             );
             return None;
@@ -172,7 +167,7 @@ impl EachExpansion<'_> {
                 template,
                 item.location,
                 codes::CONFIG_BAD_NAME,
-                format!("this name creates the pipeline {key}, which already exists"),
+                &format!("this name creates the pipeline {key}, which already exists"),
                 help,
             );
             return None;
@@ -194,17 +189,12 @@ impl EachExpansion<'_> {
         template: &MapEntry,
         location: FileLocation,
         code: Code,
-        message: String,
+        message: &str,
         help: &str,
     ) {
-        let path = format!("pipelines.{}.{KEY}", template.key);
-        self.errors.push(ConfigError {
-            code,
-            message,
-            help: help.to_owned(),
-            location: Some(location),
-            path,
-        });
+        let error = ConfigError::new(code, message, help);
+        self.errors
+            .push(error.at(location, &key_path(&["pipelines", &template.key, KEY])));
     }
 }
 

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value as Json, json};
 use weir_protocol::{PipelineId, SinkId};
 
-use crate::draft::{Draft, keys, under};
+use crate::draft::{Draft, pipeline_path, under};
 use crate::node::{PathSegment, YamlNode, YamlString, descend};
 use crate::spelling::list;
-use crate::{SinkConfig, codes, each, passwords, raw, short_source, yaml};
+use crate::{SinkConfig, codes, passwords, raw};
 use weir_sources::kafka::KafkaSourceConfig;
 
 /// The keys of a pipeline that are accepted for Flink. `time` and `state` are listed because they
@@ -75,35 +75,29 @@ pub struct JobOptions {
 impl Draft {
     /// Adds an error for each key of a pipeline that cannot run on Flink.
     pub fn refuse_for_flink(&mut self, pipeline: &PipelineId) {
-        let at = &pipeline_path(pipeline);
+        let at = &pipeline_path(pipeline.as_str());
         self.refuse_other_keys(at, &[PIPELINE_KEYS], REMOVE_HELP);
         if self.patterns.contains_key(pipeline.as_str()) {
-            let message = "a pattern in `each` cannot run on Flink".to_owned();
+            let message = "a pattern in `each` cannot run on Flink";
             let help = "list the names under `each`, and submit one job for each pipeline";
-            self.refuse::<()>(at, codes::CONFIG_NOT_ON_FLINK, message, help);
+            self.add_error(at, codes::CONFIG_NOT_ON_FLINK, message, help);
         }
-        self.refuse_other_values(&under(&under(at, "source"), "kafka"), "changes", CHANGES);
+        let at_source = under(at, "source");
+        let at_kafka = under(&at_source, "kafka");
+        self.refuse_other_values(&at_kafka, "changes", CHANGES);
         self.refuse_other_keys(
             &under(at, "checkpoint"),
             &[CHECKPOINT_KEYS],
             "remove it; on Flink, only `interval` triggers a checkpoint",
         );
         self.refuse_other_keys(
-            &under(at, "source"),
+            &at_source,
             &[SOURCE_KEYS],
             "only a pipeline with a `kafka` source can run on Flink",
         );
-        self.refuse_other_keys(
-            &under(&under(at, "source"), "kafka"),
-            &[&kafka_keys()],
-            REMOVE_HELP,
-        );
-        for sink in keys(self.node(&under(at, "sinks"))) {
-            self.refuse_other_keys(
-                &under(&under(at, "sinks"), &sink),
-                &[SINK_KEYS],
-                REMOVE_HELP,
-            );
+        self.refuse_other_keys(&at_kafka, &[&kafka_keys()], REMOVE_HELP);
+        for (at_sink, _) in self.entry_paths(&under(at, "sinks")) {
+            self.refuse_other_keys(&at_sink, &[SINK_KEYS], REMOVE_HELP);
         }
         self.refuse_for_worker(at);
     }
@@ -111,7 +105,7 @@ impl Draft {
     /// Refuses the steps, delivery and dead-letter keys below `at` that a worker cannot honour.
     pub(crate) fn refuse_for_worker(&mut self, at: &[PathSegment]) {
         for step in self.item_paths(&under(at, "steps")) {
-            let has_window = self.node(&under(&step, "window")).is_some();
+            let has_window = self.has(&step, "window");
             let help = if has_window {
                 "aggregate the records with Flink SQL; see \"Windows\" in docs/reference/flink.md \
                  for an example"
@@ -138,17 +132,15 @@ impl Draft {
         source: &KafkaSourceConfig,
         sink: &SinkConfig,
     ) {
-        let config: Json = sink.config_json.parse().unwrap_or_default();
-        let is_copy = config.get("deleted").is_some_and(Json::is_string);
+        let is_copy = sink.config().get("deleted").is_some_and(Json::is_string);
         let on_migration = self.value_or(at, "on_migration", raw::OnMigration::default());
         if is_copy && source.has_schemas_of_tables() && on_migration == Some(raw::OnMigration::Stop)
         {
-            self.refuse::<()>(
+            self.add_error(
                 &under(at, "on_migration"),
                 codes::CONFIG_NOT_ON_FLINK,
                 "a Flink job cannot notice a migration of the source table, so its copy could \
-                 silently differ"
-                    .to_owned(),
+                 silently differ",
                 "keep running the pipeline with `weir run`. Or set `on_migration: continue`, and \
                  load the copy again after each rename, converted type or new default",
             );
@@ -157,14 +149,10 @@ impl Draft {
 
     /// Refuses each key of the mapping at `at` that is in none of the `known` lists.
     fn refuse_other_keys(&mut self, at: &[PathSegment], known: &[&[&str]], help: &str) {
-        for key in keys(self.node(at))
-            .into_iter()
-            .filter(|key| !known.concat().contains(&key.as_str()))
-        {
+        for (at, key) in self.entry_paths(at) {
             // A misspelt key has its error already.
-            let at = under(at, &key);
-            if self.is_valid_at(&at) {
-                self.refuse::<()>(
+            if !known.concat().contains(&key.as_str()) && self.is_valid_at(&at) {
+                self.add_error(
                     &at,
                     codes::CONFIG_NOT_ON_FLINK,
                     format!("`{key}` cannot run on Flink"),
@@ -186,7 +174,7 @@ impl Draft {
         }
         let message = format!("{} as `{key}` cannot run on Flink", node.shown(&self.text));
         let known = list(known.iter().copied());
-        self.refuse::<()>(
+        self.add_error(
             &at,
             codes::CONFIG_NOT_ON_FLINK,
             message,
@@ -200,12 +188,8 @@ impl Draft {
     /// Unless `keeps_variables` is set, the source's variables are expanded, except under `sasl`
     /// and `registry`. The variables of steps and sinks are never expanded.
     pub fn job_options(&self, pipeline: &PipelineId, keeps_variables: bool) -> Option<JobOptions> {
-        let at = pipeline_path(pipeline);
-        // The file is parsed again, because the draft's own tree has its variables expanded.
-        let mut unexpanded_root = yaml::parse(&self.text, &mut Vec::new())?;
-        short_source::expand(&mut unexpanded_root);
-        each::expand(&mut unexpanded_root, &self.copies, &mut Vec::new());
-        let (written, _) = descend(&unexpanded_root, &at)?;
+        let at = pipeline_path(pipeline.as_str());
+        let (written, _) = descend(&self.unexpanded, &at)?;
         let source = self.node(&at)?.get("source")?.get("kafka")?;
         // A worker resolves variables again, so a `${` in an expanded value must be escaped.
         let escaped = |expanded: Json| {
@@ -272,18 +256,13 @@ fn kafka_keys() -> Vec<&'static str> {
         .collect()
 }
 
-fn pipeline_path(pipeline: &PipelineId) -> Vec<PathSegment> {
-    under(&under(&[], "pipelines"), pipeline.as_str())
-}
-
 /// Returns the name of the environment variable if the text consists of exactly one `${NAME}`.
 fn sole_variable(text: &YamlString) -> Option<&str> {
     let [only] = text.substitutions.as_slice() else {
         return None;
     };
     only.written
-        .strip_prefix("${")?
-        .strip_suffix('}')
+        .strip_circumfix("${", '}')
         .filter(|name| !name.contains(':') && only.value.len() == text.text.len())
 }
 
@@ -299,8 +278,8 @@ fn sasl_properties(sasl: &YamlNode) -> Option<Vec<(&'static str, String)>> {
                 .replace('\n', "\\n")
         )
     };
-    let mechanism = sasl.get("mechanism")?.text()?;
-    let user = sasl.get("user")?.text()?;
+    let mechanism = sasl.text_of("mechanism")?;
+    let user = sasl.text_of("user")?;
     let password = sasl.get("password")?.text()?;
     let password = if password.variables().next().is_none() {
         password.text.clone()
@@ -310,18 +289,18 @@ fn sasl_properties(sasl: &YamlNode) -> Option<Vec<(&'static str, String)>> {
     } else {
         format!("${{env:{}}}", sole_variable(password)?)
     };
-    let module = if mechanism.text == "PLAIN" {
+    let module = if mechanism == "PLAIN" {
         "plain.PlainLoginModule"
     } else {
         "scram.ScramLoginModule"
     };
     let jaas = format!(
         "{KAFKA_PACKAGE}.security.{module} required username={} password={};",
-        quoted(&user.text),
+        quoted(user),
         quoted(&password)
     );
     Some(vec![
-        ("sasl.mechanism", mechanism.text.clone()),
+        ("sasl.mechanism", mechanism.to_owned()),
         ("sasl.jaas.config", jaas),
         ("config.providers", "env".to_owned()),
         (

@@ -22,7 +22,7 @@ pub trait Hint: DeserializeOwned {
 
 /// Reads a hint of the plugin that a sink's mapping names in its key `plugin`.
 pub(crate) fn of_sink<H: Hint>(sink: &YamlNode, catalog: &dyn Catalog) -> Option<H> {
-    H::of(catalog.facts(&sink.get("plugin")?.text()?.text)?.ok()?)
+    H::of(catalog.usable(sink.text_of("plugin")?)?)
 }
 
 #[cfg(test)]

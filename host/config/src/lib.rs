@@ -251,9 +251,14 @@ pub struct SetAsideConfig {
 }
 
 impl SinkConfig {
+    /// The plugin's own config. It may hold passwords.
+    pub fn config(&self) -> serde_json::Value {
+        self.config_json.parse().unwrap_or_default()
+    }
+
     /// The folder on this machine to which the sink writes its files, if it has one.
     pub fn output_folder(&self) -> Option<PathBuf> {
-        let config: serde_json::Value = self.config_json.parse().ok()?;
+        let config = self.config();
         // `directory` is a path in the plugin's sandbox. The folder grants map it to the host.
         let directory = std::path::Path::new(config.get("directory")?.as_str()?);
         self.grants.folders.iter().find_map(|folder| {
@@ -267,8 +272,7 @@ impl SinkConfig {
 
     /// Whether the config sets `create`, with which a sink creates its table.
     pub fn creates_table(&self) -> bool {
-        let keys = self.config_json.parse::<serde_json::Value>();
-        keys.is_ok_and(|keys| keys.get("create") == Some(&true.into()))
+        self.config().get("create") == Some(&true.into())
     }
 }
 

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::ops::Range;
 
 use serde::Serialize;
-use serde_json::{Map, Number, Value as Json};
+use serde_json::{Number, Value as Json};
 
 use crate::passwords;
 
@@ -54,6 +54,17 @@ pub(crate) struct Substitution {
     pub(crate) written: String,
     /// The byte range of the replacement in the expanded string.
     pub(crate) value: Range<usize>,
+}
+
+impl YamlValue {
+    /// A string that is written in the file itself.
+    pub(crate) fn written(text: &str) -> Self {
+        Self::Text(YamlString {
+            text: text.to_owned(),
+            origin: StringOrigin::File,
+            substitutions: Vec::new(),
+        })
+    }
 }
 
 impl YamlString {
@@ -109,14 +120,8 @@ pub(crate) enum PathSegment {
 impl YamlNode {
     /// Changes the string at a path of keys, if there is one.
     pub(crate) fn set_text(&mut self, at: &[PathSegment], new: &str) {
-        match (&mut self.value, at) {
-            (YamlValue::Text(text), []) => new.clone_into(&mut text.text),
-            (YamlValue::Map(entries), [PathSegment::Key(key), rest @ ..]) => {
-                for entry in entries.iter_mut().filter(|entry| entry.key == *key) {
-                    entry.node.set_text(rest, new);
-                }
-            }
-            _ => {}
+        if let Some(YamlValue::Text(text)) = descend_mut(self, at).map(|node| &mut node.value) {
+            new.clone_into(&mut text.text);
         }
     }
 
@@ -163,6 +168,28 @@ impl YamlNode {
         self.entry(key).map(|entry| &entry.node)
     }
 
+    /// The entries of the mapping under `key`. Empty if there is no such mapping.
+    pub(crate) fn entries_of(&self, key: &str) -> &[MapEntry] {
+        self.get(key).map_or(&[], Self::entries)
+    }
+
+    /// The string under `key`, if there is one.
+    pub(crate) fn text_of(&self, key: &str) -> Option<&str> {
+        Some(&self.get(key)?.text()?.text)
+    }
+
+    /// The items of a list, or the values of a mapping.
+    pub(crate) fn children(&self) -> impl Iterator<Item = &Self> {
+        self.list()
+            .iter()
+            .chain(self.entries().iter().map(|entry| &entry.node))
+    }
+
+    /// Whether any string in this value satisfies `is_wanted`.
+    fn any_text(&self, is_wanted: &dyn Fn(&YamlString) -> bool) -> bool {
+        self.text().is_some_and(is_wanted) || self.children().any(|node| node.any_text(is_wanted))
+    }
+
     /// The node's string, or `None` for any other value.
     pub(crate) fn text(&self) -> Option<&YamlString> {
         match &self.value {
@@ -173,39 +200,21 @@ impl YamlNode {
 
     /// Whether any string in this value uses a variable that could not be resolved.
     pub(crate) fn has_missing_variable(&self) -> bool {
-        match &self.value {
-            YamlValue::Text(text) => text.origin == StringOrigin::Unresolved,
-            YamlValue::List(items) => items.iter().any(YamlNode::has_missing_variable),
-            YamlValue::Map(entries) => entries
-                .iter()
-                .any(|entry| entry.node.has_missing_variable()),
-            YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => false,
-        }
+        self.any_text(&|text| text.origin == StringOrigin::Unresolved)
     }
 
     /// Whether any string in this value comes from a variable. Such a value must not be shown.
     pub(crate) fn holds_variables(&self) -> bool {
-        match &self.value {
-            YamlValue::Text(text) => text.origin != StringOrigin::File,
-            YamlValue::List(items) => items.iter().any(YamlNode::holds_variables),
-            YamlValue::Map(entries) => entries.iter().any(|entry| entry.node.holds_variables()),
-            YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => false,
-        }
+        self.any_text(&|text| text.origin != StringOrigin::File)
     }
 
     /// Whether `message` contains the value of a variable that is used in this node or below it.
     pub(crate) fn is_revealed_by(&self, message: &str) -> bool {
-        match self.text() {
-            Some(text) => text
-                .variables()
+        self.any_text(&|text| {
+            text.variables()
                 .filter_map(|range| text.text.get(range))
-                .any(|value| !value.is_empty() && message.contains(value)),
-            None => self
-                .list()
-                .iter()
-                .chain(self.entries().iter().map(|entry| &entry.node))
-                .any(|node| node.is_revealed_by(message)),
-        }
+                .any(|value| !value.is_empty() && message.contains(value))
+        })
     }
 
     /// Converts the value to JSON, which schemas validate and plugins receive.
@@ -216,12 +225,10 @@ impl YamlNode {
             YamlValue::Number(number) => Json::Number(number.clone()),
             YamlValue::Text(text) => Json::String(text.text.clone()),
             YamlValue::List(items) => items.iter().map(YamlNode::to_json).collect(),
-            YamlValue::Map(entries) => Json::Object(
-                entries
-                    .iter()
-                    .map(|e| (e.key.clone(), e.node.to_json()))
-                    .collect::<Map<_, _>>(),
-            ),
+            YamlValue::Map(entries) => entries
+                .iter()
+                .map(|entry| (&entry.key, entry.node.to_json()))
+                .collect(),
         }
     }
 

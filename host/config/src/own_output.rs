@@ -7,7 +7,7 @@ use weir_sources::SourceConfig;
 use weir_sources::kafka::{KafkaSourceConfig, Output, codes};
 
 use crate::Catalog;
-use crate::draft::{Draft, keys, under};
+use crate::draft::{Draft, under};
 use crate::hints::{self, Hint};
 use crate::node::PathSegment;
 use crate::reach::Reach;
@@ -33,9 +33,10 @@ pub(crate) fn check(
 ) {
     let at_sinks = under(at_pipeline, "sinks");
     // The path of each sink, and the words with which a message names it.
-    let mut sinks: Vec<_> = keys(draft.node(&at_sinks))
+    let mut sinks: Vec<_> = draft
+        .entry_paths(&at_sinks)
         .into_iter()
-        .map(|name| (under(&at_sinks, &name), format!("sink {name}")))
+        .map(|(at, name)| (at, format!("sink {name}")))
         .collect();
     sinks.push((
         under(at_pipeline, "dead_letter"),
@@ -100,7 +101,7 @@ fn check_files(
                 "the source would read the files of {name}, such as `{file}`, so each record \
                  would be copied again"
             );
-            draft.refuse::<()>(&at, code, message, code.remedy);
+            draft.add_error(&at, code, message, code.remedy);
         }
     }
 }
@@ -176,7 +177,7 @@ fn check_topics(
         };
         if let Some(found) = source.add_output(output) {
             let help = "narrow the source's `topics` or `pattern`, or write to another topic";
-            draft.refuse::<()>(
+            draft.add_error(
                 &at,
                 codes::OWN_OUTPUT,
                 format!("{found}, so each record would be copied for ever"),

@@ -75,10 +75,7 @@ pub(crate) fn without_literals(key: &str, node: &YamlNode) -> serde_json::Value 
         }
         YamlValue::Text(text) if is_literal(key, &text.text) => {
             // The rest of a connection string stays, because it names the target.
-            let passwords: Vec<_> = passwords_in_urls(&text.text)
-                .into_iter()
-                .chain(values_after_secret_names(&text.text, "=", &[]))
-                .collect();
+            let passwords = passwords_in_connection_string(&text.text);
             let is_public = |at: &usize| !passwords.iter().any(|range| range.contains(at));
             let public = text.text.char_indices().filter(|(at, _)| is_public(at));
             String::from_iter(public.map(|(_, letter)| letter)).into()
@@ -94,9 +91,8 @@ fn holds_no_passwords(key: &str) -> bool {
 
 /// Whether `text`, the value of `key`, contains a literal password rather than a variable for one.
 pub fn is_literal(key: &str, text: &str) -> bool {
-    let mut ranges = passwords_in_urls(text)
+    let mut ranges = passwords_in_connection_string(text)
         .into_iter()
-        .chain(values_after_secret_names(text, "=", &[]))
         .chain(is_secret_name(key).then_some(0..text.len()));
     ranges.any(|range| {
         text.get(range)
@@ -162,10 +158,7 @@ impl PasswordCollector {
         if is_secret {
             self.secrets.insert(text.to_owned());
         }
-        for range in passwords_in_urls(text)
-            .into_iter()
-            .chain(values_after_secret_names(text, "=", &[]))
-        {
+        for range in passwords_in_connection_string(text) {
             let (Some(before), Some(password)) = (text.get(..range.start), text.get(range.clone()))
             else {
                 continue;
@@ -214,6 +207,15 @@ pub(crate) fn masked(file: &str) -> String {
         }
     }
     masked
+}
+
+/// Finds the byte range of each password in a URL, and of each in a parameter such as `password=x`.
+fn passwords_in_connection_string(text: &str) -> Vec<Range<usize>> {
+    [
+        passwords_in_urls(text),
+        values_after_secret_names(text, "=", &[]),
+    ]
+    .concat()
 }
 
 /// Finds the byte range of the password in each `scheme://user:password@host`, and in each

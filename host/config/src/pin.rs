@@ -37,10 +37,9 @@ pub(crate) fn check(
             );
             draft.refuse(&at, codes::PLUGIN_DIGEST, message, &help)
         }
-        Err(message) => draft.refuse(
+        Err(message) => draft.refuse_value(
             &at,
-            codes::CONFIG_BAD_VALUE,
-            message.to_owned(),
+            message,
             &format!("copy it from `weir plugins inspect {plugin}`"),
         ),
     }

@@ -11,7 +11,7 @@ use weir_sources::{Contradiction, SourceConfig};
 use weir_steps::rows::RowsOfEvents;
 
 use crate::catalog::Catalog;
-use crate::draft::{Draft, keys, under};
+use crate::draft::{Draft, pipeline_path, under};
 use crate::node::{PathSegment, YamlNode, descend};
 use crate::steps::StepsReader;
 use crate::{
@@ -40,7 +40,7 @@ impl Draft {
         catalog: &dyn Catalog,
     ) -> BTreeMap<PipelineId, PipelineConfig> {
         let mut pipelines = BTreeMap::new();
-        for name in keys(self.root.get("pipelines")) {
+        for name in self.pipeline_names() {
             let pipeline = self.read_pipeline(&name, ledger, catalog).await;
             // The schema check has already reported an invalid name.
             if let (Some(pipeline), Ok(id)) = (pipeline, PipelineId::try_from(name)) {
@@ -57,10 +57,7 @@ impl Draft {
         ledger: Option<&LedgerConfig>,
         catalog: &dyn Catalog,
     ) -> Option<PipelineConfig> {
-        let at = &[
-            PathSegment::Key("pipelines".to_owned()),
-            PathSegment::Key(name.to_owned()),
-        ];
+        let at = &pipeline_path(name);
         let mut source = self.read_source(&under(at, "source"));
         own_output::check(self, at, source.as_mut(), catalog);
         let lanes = self.value_or(at, "lanes", 1);
@@ -117,7 +114,7 @@ impl Draft {
         let (dead_letter, dead_letters) = dead_letter?.unzip();
         let (written, _) = descend(&self.unexpanded, at)?;
         let sink_plugins = sinks.values().chain(&dead_letter).filter_map(|sink| {
-            let plugin = catalog.facts(&sink.plugin)?.ok()?;
+            let plugin = catalog.usable(&sink.plugin)?;
             // A built-in sink changes with Weir's version, which may differ during an upgrade.
             (!plugin.is_built_in()).then(|| plugin.digest())
         });
@@ -155,7 +152,7 @@ impl Draft {
             has_credential_files: !variables::secret_files(written).is_empty()
                 || has_certificate_files(written),
             digest: digest(self.node(at)?.to_json(), &step_plugins)?,
-            source_digest: digest(self.node(&under(at, "source"))?.to_json(), &[])?,
+            source_digest: digest(self.child(at, "source")?.to_json(), &[])?,
         })
     }
 
@@ -178,11 +175,11 @@ impl Draft {
                 kafka.copy_key = sinks.values().flat_map(changes::key).collect();
             }
         }
-        let at_ordered = under(&under(&under(at, "source"), source.name()), "ordered");
+        let at_source = under(&under(at, "source"), source.name());
         let needs_order = sinks
             .values()
             .any(|sink| changes::needs_order(sink, catalog));
-        if needs_order && !has_window && self.node(&at_ordered).is_none() {
+        if needs_order && !has_window && !self.has(&at_source, "ordered") {
             source.keep_order();
         }
     }
@@ -195,8 +192,8 @@ impl Draft {
         catalog: &dyn Catalog,
     ) -> BTreeMap<SinkId, SinkConfig> {
         let mut sinks = BTreeMap::new();
-        for name in keys(self.node(at)) {
-            let sink = sinks::read(self, &under(at, &name), delivery, catalog);
+        for (at, name) in self.entry_paths(at) {
+            let sink = sinks::read(self, &at, delivery, catalog);
             if let (Some(sink), Ok(id)) = (sink, SinkId::try_from(name)) {
                 sinks.insert(id, sink);
             }
@@ -206,22 +203,19 @@ impl Draft {
 
     fn read_source(&mut self, at: &[PathSegment]) -> Option<SourceConfig> {
         let mut source: SourceConfig = self.value_at(at)?;
+        let at = &under(at, source.name());
         if let SourceConfig::Kafka(kafka) = &mut source {
-            let written = self.node(&under(at, "kafka"))?;
+            let written = self.node(at)?;
             let keys = CONNECTION_KEYS.map(|key| written.get(key).map(YamlNode::to_json));
             kafka.connection_keys = Some(Hash::of(serde_json::json!(keys).to_string().as_bytes()));
             if written.get("tls").is_none() && kafka.exposes_secret() {
-                let message = "this login would send its secret without encryption".to_owned();
+                let message = "this login would send its secret without encryption";
                 let help = "add `tls: true`, or write `tls: false` if the network is trusted";
-                let at_sasl = under(&under(at, "kafka"), "sasl");
-                self.refuse::<()>(&at_sasl, codes::CONFIG_BAD_VALUE, message, help);
+                self.add_error(&under(at, "sasl"), codes::CONFIG_BAD_VALUE, message, help);
             }
         }
-        let has_header = self
-            .node(&under(&under(at, source.name()), "header"))
-            .is_some();
         if let Some(files) = source.files_mut() {
-            files.doubts_header = !has_header;
+            files.doubts_header = !self.has(at, "header");
         }
         let Some(Contradiction {
             key,
@@ -233,7 +227,7 @@ impl Draft {
         else {
             return Some(source);
         };
-        let at = under(&under(at, source.name()), key);
+        let at = under(at, key);
         let shown = match self.node(&at) {
             Some(node) if is_about_value => node.shown(&self.text) + " ",
             _ => String::new(),
@@ -254,10 +248,9 @@ impl Draft {
         let interval = interval?.0;
         if interval.is_zero() {
             let help = "write the time between two checkpoints, such as `5s`";
-            return self.refuse(
+            return self.refuse_value(
                 &under(at, "interval"),
-                codes::CONFIG_BAD_VALUE,
-                "`interval` must be more than zero".to_owned(),
+                "`interval` must be more than zero",
                 help,
             );
         }
@@ -277,24 +270,22 @@ impl Draft {
         let max_backoff = max_backoff?.0;
         if backoff.is_zero() {
             let help = "write at least `1ms`";
-            return self.refuse(
+            return self.refuse_value(
                 &under(at, "backoff"),
-                codes::CONFIG_BAD_VALUE,
-                "`backoff` must be more than zero".to_owned(),
+                "`backoff` must be more than zero",
                 help,
             );
         }
         if backoff > max_backoff {
-            let key = if self.node(&under(at, "max_backoff")).is_some() {
+            let key = if self.has(at, "max_backoff") {
                 "max_backoff"
             } else {
                 "backoff"
             };
             let help = "raise `max_backoff` (default: 1m), or lower `backoff`";
-            return self.refuse(
+            return self.refuse_value(
                 &under(at, key),
-                codes::CONFIG_BAD_VALUE,
-                "`backoff` is longer than `max_backoff`".to_owned(),
+                "`backoff` is longer than `max_backoff`",
                 help,
             );
         }
@@ -324,13 +315,10 @@ fn has_certificate_files(node: &YamlNode) -> bool {
 /// Whether a sink declares, with the hint `x-weir-needs-fields`, that it cannot use a record
 /// without fields. Any other sink may copy such records, so its pipeline must get them unchanged.
 fn needs_fields(sink: &SinkConfig, catalog: &dyn Catalog) -> bool {
-    let Some(Ok(facts)) = catalog.facts(&sink.plugin) else {
-        return false;
-    };
-    let config: serde_json::Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
-    facts
-        .config_schema()
-        .get("x-weir-needs-fields")
+    let config = sink.config();
+    catalog
+        .usable(&sink.plugin)
+        .and_then(|facts| facts.config_schema().get("x-weir-needs-fields"))
         .is_some_and(|need| match need.as_object() {
             Some(keys) => keys
                 .iter()

@@ -472,7 +472,7 @@ pub(crate) struct Spool {
     /// ledger, a pipeline with a deferred sink requires this option.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./spool"]))]
-    pub(crate) folder: Option<String>,
+    folder: Option<String>,
 }
 
 /// When the target of a deferred sink rejects a part (one request), Weir writes the part's records
@@ -501,36 +501,36 @@ pub(crate) struct Grant {
     /// host name or address that the plugin uses in its requests. For servers that come and go, write
     /// a wildcard such as `*.doris.example:8040`, or an address range such as `10.0.3.0/24:8040`.
     #[schemars(extend("examples" = [["127.0.0.1:8030", "doris.example:443"]]))]
-    pub(crate) http: Vec<String>,
+    http: Vec<String>,
     /// The servers that the plugin may connect to over TCP, each as `host:port`. Before the colon,
     /// write a host name, a wildcard such as `*.kafka.example`, an IP address or an address range.
     /// The port may also be a range. The plugin can resolve only the host names that this list
     /// covers.
     #[schemars(extend("examples" = [["kafka1:9092", "*.kafka.example:9092", "10.0.3.0/24:9092-9094"]]))]
-    pub(crate) tcp: Vec<String>,
+    tcp: Vec<String>,
     /// The folders that the plugin may use. Each entry maps the path that the plugin sees to a
     /// local folder. A relative local path starts at the folder of the configuration file. An
     /// untrusted plugin could create links in a writable folder, so do not grant subfolders of that
     /// folder to other plugins.
     #[schemars(extend("examples" = [{ "/out": "./out", "/in": { "path": "./in", "write": false } }]))]
-    pub(crate) folders: BTreeMap<String, FolderGrant>,
+    folders: BTreeMap<String, FolderGrant>,
     /// The plugin's environment variables. A plugin inherits no variables from the Weir process.
     #[schemars(extend("examples" = [{ "TZ": "UTC", "TOKEN": "${TOKEN}" }]))]
-    pub(crate) env: BTreeMap<String, String>,
+    env: BTreeMap<String, String>,
     /// A PEM file with CA certificates to trust for HTTPS and TLS, in addition to the public
     /// certificate authorities. A relative path starts at the folder of the configuration file.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./ca.pem"]))]
-    pub(crate) ca_file: Option<String>,
+    ca_file: Option<String>,
     /// A PEM file with a client certificate, for servers that require one (mutual TLS).
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./client.pem"]))]
-    pub(crate) cert_file: Option<String>,
+    cert_file: Option<String>,
     /// A PEM file with the private key for `cert_file`, without a passphrase. The plugin never sees
     /// the private key.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./client.key"]))]
-    pub(crate) key_file: Option<String>,
+    key_file: Option<String>,
 }
 
 /// A local folder.
@@ -570,11 +570,11 @@ pub(crate) struct SinkLimits {
     /// allocate more.
     #[serde(skip_serializing)]
     #[schemars(with = "Size", extend("default" = "256MiB"))]
-    pub(crate) memory: Option<Size>,
+    memory: Option<Size>,
     /// The maximum duration of one call into the plugin. Weir stops an instance that takes longer.
     #[serde(skip_serializing)]
     #[schemars(with = "Time", extend("default" = "60s"))]
-    pub(crate) call: Option<Time>,
+    call: Option<Time>,
 }
 
 /// The plugin folder that is used if the configuration has no key `plugins`.

@@ -232,17 +232,12 @@ impl<'s> ReferencePage<'s> {
 
     /// The allowed words of an enum's schema, each in backticks. `None` for any other schema.
     fn options(&self, schema: &Json) -> Option<Vec<String>> {
+        let quoted = |word| format!("`{}`", written(word));
         if let Some(all) = schema.get("enum").and_then(Json::as_array) {
-            return Some(
-                all.iter()
-                    .map(|word| format!("`{}`", written(word)))
-                    .collect(),
-            );
+            return Some(all.iter().map(quoted).collect());
         }
         let all = schema.get("oneOf").and_then(Json::as_array)?;
-        all.iter()
-            .map(|one| one.get("const").map(|word| format!("`{}`", written(word))))
-            .collect()
+        all.iter().map(|one| one.get("const").map(quoted)).collect()
     }
 
     fn kind(&self, schema: &'s Json) -> String {

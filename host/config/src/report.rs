@@ -9,7 +9,7 @@ use miette::{Diagnostic, GraphicalReportHandler, LabeledSpan, NamedSource, Sever
 use serde::Serialize;
 use weir_protocol::Code;
 
-use crate::node::FileLocation;
+use crate::node::{FileLocation, PathSegment, path_text};
 use crate::passwords::masked;
 
 /// One error in a configuration.
@@ -29,6 +29,32 @@ pub struct ConfigError {
     pub path: String,
 }
 
+impl ConfigError {
+    /// An error of the whole file, without a location.
+    pub(crate) fn new(code: Code, message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self {
+            code,
+            message: message.into(),
+            help: help.into(),
+            location: None,
+            path: String::new(),
+        }
+    }
+
+    /// The same error for the value at `path`, with `location` as the text to underline.
+    pub(crate) fn at(
+        self,
+        location: impl Into<Option<FileLocation>>,
+        path: &[PathSegment],
+    ) -> Self {
+        Self {
+            location: location.into(),
+            path: path_text(path),
+            ..self
+        }
+    }
+}
+
 /// All errors of a configuration file, in file order. There is at least one.
 #[derive(Clone, Debug)]
 pub struct Report {
@@ -41,10 +67,13 @@ impl Report {
     /// Sorts the errors, removes duplicates, and masks the passwords in `text`, the file's
     /// contents.
     pub(crate) fn new(file: &Path, text: &str, mut errors: Vec<ConfigError>) -> Self {
-        errors.sort_by(|a, b| {
-            let a_key = (a.location, &a.path, a.code.text, &a.message);
-            let b_key = (b.location, &b.path, b.code.text, &b.message);
-            a_key.cmp(&b_key)
+        errors.sort_by_key(|it| {
+            (
+                it.location,
+                it.path.clone(),
+                it.code.text,
+                it.message.clone(),
+            )
         });
         // The copies of a pipeline with `each` have the same errors at the same locations.
         let mut seen = BTreeSet::new();
@@ -102,7 +131,7 @@ impl Report {
         for error in &self.errors {
             let diagnostic = ErrorDiagnostic {
                 error,
-                source: &source,
+                file: &source,
             };
             if handler.render_report(&mut out, &diagnostic).is_err() {
                 // Rendering into a string fails only if a span lies outside the text; the plain
@@ -132,19 +161,12 @@ impl Report {
 }
 
 /// An error together with the text of its file, in the form that miette renders.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{}", error.message)]
 struct ErrorDiagnostic<'a> {
     error: &'a ConfigError,
-    source: &'a NamedSource<String>,
+    file: &'a NamedSource<String>,
 }
-
-impl std::fmt::Display for ErrorDiagnostic<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.error.message)
-    }
-}
-
-impl std::error::Error for ErrorDiagnostic<'_> {}
 
 impl Diagnostic for ErrorDiagnostic<'_> {
     fn code<'a>(&'a self) -> Option<Box<dyn std::fmt::Display + 'a>> {
@@ -160,7 +182,7 @@ impl Diagnostic for ErrorDiagnostic<'_> {
     }
 
     fn source_code(&self) -> Option<&dyn SourceCode> {
-        self.error.location.map(|_| self.source as &dyn SourceCode)
+        self.error.location.map(|_| self.file as &dyn SourceCode)
     }
 
     fn labels(&self) -> Option<Box<dyn Iterator<Item = LabeledSpan> + '_>> {

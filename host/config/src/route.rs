@@ -16,7 +16,7 @@ use weir_steps::Steps;
 use weir_steps::route::{Route, TableReader, sink_of_table};
 
 use crate::catalog::Catalog;
-use crate::draft::{Draft, keys, under};
+use crate::draft::{Draft, key_path, keys, under};
 use crate::hints::Hint as _;
 use crate::node::{PathSegment, YamlNode, descend_mut};
 use crate::reach::Reach;
@@ -36,16 +36,13 @@ pub(crate) type CheckedRoute = (Route, Option<String>);
 /// stays an ordinary variable.
 pub(crate) fn mark_templates(root: &mut YamlNode) {
     let mut configs = Vec::new();
-    for pipeline in root
-        .get("pipelines")
-        .map(YamlNode::entries)
-        .unwrap_or_default()
-    {
+    for pipeline in root.entries_of("pipelines") {
         let sinks = pipeline.node.get(KEY).and(pipeline.node.get("sinks"));
-        configs.extend(keys(sinks).iter().map(|sink| {
-            ["pipelines", &pipeline.key, "sinks", sink, "config"]
-                .map(|key| PathSegment::Key(key.to_owned()))
-        }));
+        configs.extend(
+            keys(sinks)
+                .iter()
+                .map(|sink| key_path(&["pipelines", &pipeline.key, "sinks", sink, "config"])),
+        );
     }
     for at in configs {
         if let Some(config) = descend_mut(root, &at) {
@@ -78,7 +75,7 @@ impl Draft {
                 return self.refuse_quoting(
                     &under(&at, "pattern"),
                     codes::CONFIG_BAD_VALUE,
-                    message,
+                    &message,
                     help,
                 );
             }
@@ -94,7 +91,7 @@ impl Draft {
         let Some(field) = field else {
             let message = "`route` needs `field`, because these records do not name a source table";
             let help = "write the field that holds the table's name, such as `field: kind`";
-            return self.refuse(&at, codes::CONFIG_MISSING_KEY, message.to_owned(), help);
+            return self.refuse(&at, codes::CONFIG_MISSING_KEY, message, help);
         };
         let route = Route {
             field: field.clone(),
@@ -122,25 +119,21 @@ impl Draft {
         if steps.window.is_some() {
             let message = "`route` cannot be used with a window";
             let help = "write the window's rows to a topic, and route them in a second pipeline";
-            self.refuse::<()>(&at, codes::CONFIG_BAD_VALUE, message.to_owned(), help);
+            self.add_error(&at, codes::CONFIG_BAD_VALUE, message, help);
         }
-        let inputs = match input {
-            Some(input) => steps.inputs(&input).await.ok(),
-            None => None,
-        };
-        if let Some(inputs) = inputs {
+        if let Some(input) = input
+            && let Ok(inputs) = steps.inputs(&input).await
+        {
             self.check_route_field(&at, route, omitted.is_some(), &inputs.sinks);
         }
         for (id, sink) in sinks {
             let at_config = under(&under(&under(at_pipeline, "sinks"), id.as_str()), "config");
             self.check_template(&at_config, sink, catalog);
         }
-        let at_types = under(&at, "types");
-        for table in keys(self.node(&at_types)) {
-            let at_table = under(&at_types, &table);
+        for (at_table, table) in self.entry_paths(&under(&at, "types")) {
             if let Err(why) = route.check(&table) {
                 let message = format!("no record can have these types: {why}");
-                self.refuse::<()>(
+                self.add_error(
                     &at_table,
                     codes::CONFIG_BAD_NAME,
                     message,
@@ -170,15 +163,15 @@ impl Draft {
         if !may_be_column && let Err(why) = TableReader::new(&route.field, input) {
             let message = format!("the records cannot be routed by this field: {why}");
             let help = "name a field of JSON or CSV records, and set the source's `format`";
-            self.refuse_quoting::<()>(&under(at, "field"), codes::CONFIG_BAD_VALUE, message, help);
+            self.refuse_quoting::<()>(&under(at, "field"), codes::CONFIG_BAD_VALUE, &message, help);
         }
         if is_omitted && (input.format != Format::Json || route.field.contains(['.', '/', '['])) {
             let message = "Weir can remove only a top-level field of JSON records";
             let help = "remove `keep_field`, or copy the name to such a field in a `map` step";
-            self.refuse::<()>(
+            self.add_error(
                 &under(at, "keep_field"),
                 codes::CONFIG_BAD_VALUE,
-                message.to_owned(),
+                message,
                 help,
             );
         }
@@ -186,13 +179,13 @@ impl Draft {
 
     /// Refuses a sink that does not use the table's name, or uses it for a server or a folder.
     fn check_template(&mut self, at: &[PathSegment], sink: &SinkConfig, catalog: &dyn Catalog) {
-        let [one, other] = ["one", "other"].map(|table| sink.for_table(table).config_json);
+        let [one, other] = ["one", "other"].map(|table| with_table(&sink.config_json, table));
         if one == other {
             let message = "this sink does not use `${route}`, so all tables would go to one place";
             let help = "write `${route}` in its config, as in `table: \"${route}\"`";
-            self.refuse::<()>(at, codes::CONFIG_BAD_VALUE, message.to_owned(), help);
+            self.add_error(at, codes::CONFIG_BAD_VALUE, message, help);
         }
-        let facts = catalog.facts(&sink.plugin).and_then(Result::ok);
+        let facts = catalog.usable(&sink.plugin);
         let reach = facts.and_then(Reach::of).unwrap_or_default();
         let [one, other] =
             [one, other].map(|it| reach.named(&it.parse().unwrap_or_default()).line());
@@ -200,7 +193,7 @@ impl Draft {
             let message = "a record may choose a table, but not a server or a folder";
             let help =
                 "use `${route}` only in the name of a table or a topic, or in a file's `prefix`";
-            self.refuse::<()>(at, codes::CONFIG_BAD_VALUE, message.to_owned(), help);
+            self.add_error(at, codes::CONFIG_BAD_VALUE, message, help);
         }
     }
 }

@@ -6,7 +6,7 @@ use jsonschema::{JsonType, ValidationError, Validator};
 use serde_json::Value as Json;
 
 use crate::node::{
-    FileLocation, PathSegment, YamlNode, YamlString, YamlValue, descend, descend_mut, path_text,
+    FileLocation, PathSegment, YamlNode, YamlString, YamlValue, descend, descend_mut,
 };
 use crate::report::ConfigError;
 use crate::schema_errors::{ExplainedError, explain};
@@ -199,11 +199,5 @@ fn locate_error(
             ),
         ),
     };
-    Some(ConfigError {
-        code,
-        message,
-        help,
-        location: Some(location),
-        path: path_text(&path),
-    })
+    Some(ConfigError::new(code, message, help).at(location, &path))
 }

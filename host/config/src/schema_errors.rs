@@ -1,12 +1,13 @@
 //! Turns JSON Schema errors into messages that show the bad value and how to fix it. A schema can
 //! improve them with `title` ("is not …"), `x-weir-write` (advice), `description` and `examples`.
 
-use jsonschema::ValidationError;
 use jsonschema::error::{TypeKind, ValidationErrorKind as Kind};
+use jsonschema::{JsonType, ValidationError};
 use serde_json::Value as Json;
 use weir_protocol::Code;
 
 use crate::codes;
+use crate::draft::under;
 use crate::example::{example, flow};
 use crate::node::{PathSegment, YamlNode, YamlValue, descend};
 use crate::passwords::masked;
@@ -59,7 +60,7 @@ pub(crate) fn explain(
             vec![violation.bad_name(error.instance().as_str().unwrap_or_default())]
         }
         Kind::AnyOf { context } | Kind::OneOfNotValid { context } => {
-            violation.branches(schema, context, root)
+            violation.branches(context, root)
         }
         Kind::Type { kind } => vec![violation.wrong_type(kind)],
         kind => vec![violation.bad_value(kind, error)],
@@ -117,6 +118,23 @@ impl SchemaViolation<'_> {
         }
     }
 
+    /// Builds an error that points at the key at `segments`, whatever its value is.
+    fn key_error(
+        segments: Vec<PathSegment>,
+        code: Code,
+        message: String,
+        help: String,
+    ) -> ExplainedError {
+        ExplainedError {
+            code,
+            message,
+            help,
+            segments,
+            at_key: true,
+            about_value: false,
+        }
+    }
+
     fn keyword(&self, name: &str) -> Option<&str> {
         self.schema.get(name).and_then(Json::as_str)
     }
@@ -135,7 +153,7 @@ impl SchemaViolation<'_> {
         let removed = self.schema.get("x-weir-removed").and_then(|it| it.get(key));
         let replacement = removed.and_then(Json::as_str);
         let help = match nearest(key, keys.iter().copied()) {
-            _ if replacement.is_some() => replacement.unwrap_or_default().to_owned(),
+            _ if let Some(replacement) = replacement => replacement.to_owned(),
             _ if key == "type" && keys.contains(&"plugin") => {
                 "write `plugin`, and put the sink's own options under `config`".to_owned()
             }
@@ -143,32 +161,24 @@ impl SchemaViolation<'_> {
             None if keys.is_empty() => "remove it".to_owned(),
             None => format!("remove it; the options here are {}", list(keys)),
         };
-        let mut segments = self.at.clone();
-        segments.push(PathSegment::Key(key.to_owned()));
-        ExplainedError {
-            code: codes::CONFIG_UNKNOWN_KEY,
+        let message = match replacement {
+            Some(_) => format!("the option `{key}` has been removed"),
             // Without a space after its colon, `password:text` is one key.
-            message: match replacement {
-                Some(_) => format!("the option `{key}` has been removed"),
-                None => format!("unknown option `{}`", masked(key)),
-            },
+            None => format!("unknown option `{}`", masked(key)),
+        };
+        Self::key_error(
+            under(&self.at, key),
+            codes::CONFIG_UNKNOWN_KEY,
+            message,
             help,
-            segments,
-            at_key: true,
-            about_value: false,
-        }
+        )
     }
 
     fn missing_key(&self, key: &str) -> ExplainedError {
-        let property = self
-            .schema
-            .get("properties")
-            .and_then(|p| p.get(key))
-            .unwrap_or(&Json::Null);
-        let example = property.get("examples").and_then(|e| e.get(0)).map(flow);
+        let property = self.schema.get("properties").and_then(|it| it.get(key));
+        let example = property.and_then(|it| it.pointer("/examples/0")).map(flow);
         let about = property
-            .get("description")
-            .and_then(Json::as_str)
+            .and_then(|it| it.get("description")?.as_str())
             .map(|text| format!(". {}", first_sentence(text)))
             .unwrap_or_default();
         let help = match example {
@@ -178,40 +188,27 @@ impl SchemaViolation<'_> {
             Some(example) => format!("add `{key}: {example}`{about}"),
             None => format!("add `{key}`{about}"),
         };
-        ExplainedError {
-            code: codes::CONFIG_MISSING_KEY,
-            message: format!("`{key}` is missing"),
-            help,
-            segments: self.at.clone(),
-            at_key: true,
-            about_value: false,
-        }
+        let message = format!("`{key}` is missing");
+        Self::key_error(self.at.clone(), codes::CONFIG_MISSING_KEY, message, help)
     }
 
     fn bad_name(&self, name: &str) -> ExplainedError {
-        let mut segments = self.at.clone();
-        segments.push(PathSegment::Key(name.to_owned()));
-        ExplainedError {
-            code: codes::CONFIG_BAD_NAME,
-            message: format!("`{name}` is not a valid name"),
-            help: "use at most 63 lower-case letters, digits, `-` and `_`, and begin with a \
+        Self::key_error(
+            under(&self.at, name),
+            codes::CONFIG_BAD_NAME,
+            format!("`{name}` is not a valid name"),
+            "use at most 63 lower-case letters, digits, `-` and `_`, and begin with a \
                    letter or a digit"
                 .to_owned(),
-            segments,
-            at_key: true,
-            about_value: false,
-        }
+        )
     }
 
     fn wrong_type(&self, kind: &TypeKind) -> ExplainedError {
         let types = match kind {
-            TypeKind::Single(one) => type_name(&one.to_string()).to_owned(),
-            TypeKind::Multiple(set) => {
-                let names: Vec<&str> = set.iter().map(|one| type_name(&one.to_string())).collect();
-                names.join(" or ")
-            }
+            TypeKind::Single(one) => type_name(*one).to_owned(),
+            TypeKind::Multiple(set) => Vec::from_iter(set.iter().map(type_name)).join(" or "),
         };
-        let expected = self.keyword("title").map_or(types.clone(), str::to_owned);
+        let expected = self.keyword("title").unwrap_or(&types);
         let quote = types == "a string"
             && matches!(self.node.value, YamlValue::Number(_) | YamlValue::Bool(_))
             && self.keyword("pattern").is_none();
@@ -275,7 +272,6 @@ impl SchemaViolation<'_> {
     /// closest branch with the right type, or else lists the allowed types.
     fn branches(
         &self,
-        schema: &Json,
         context: &[Vec<ValidationError<'static>>],
         root: &YamlNode,
     ) -> Vec<ExplainedError> {
@@ -294,29 +290,28 @@ impl SchemaViolation<'_> {
         {
             let explained: Vec<ExplainedError> = best
                 .iter()
-                .flat_map(|error| explain(schema, error, root, self.file))
+                .flat_map(|error| explain(self.document, error, root, self.file))
                 .collect();
             if !explained.is_empty() {
                 return explained;
             }
         }
-        let types: Vec<String> = context
+        let types: Vec<&str> = context
             .iter()
             .flatten()
             .filter_map(|e| match e.kind() {
                 Kind::Type {
                     kind: TypeKind::Single(one),
-                } => Some(type_name(&one.to_string()).to_owned()),
+                } => Some(type_name(*one)),
                 _ => None,
             })
             .collect();
-        let allowed = self
-            .keyword("title")
-            .map_or_else(|| types.join(" or "), str::to_owned);
+        let types = types.join(" or ");
+        let allowed = self.keyword("title").unwrap_or(&types);
         vec![self.value_error(
             codes::CONFIG_WRONG_TYPE,
             format!("{} is not {allowed}", self.shown()),
-            self.advice(&types.join(" or ")),
+            self.advice(&types),
         )]
     }
 
@@ -426,22 +421,17 @@ impl SchemaViolation<'_> {
 
     fn not_an_option(&self, options: &[Json]) -> ExplainedError {
         let words: Vec<String> = options.iter().map(written).collect();
-        let near = self
-            .node
-            .text()
-            .and_then(|text| nearest(&text.text, words.iter().map(String::as_str)));
-        let help = match near {
+        let names = || words.iter().map(String::as_str);
+        let all = list(names());
+        let help = match self.node.text().and_then(|it| nearest(&it.text, names())) {
             Some(near) => format!("write `{near}`"),
-            None if words.len() == 1 => format!("write {}", list(words.iter().map(String::as_str))),
-            None => format!("write one of {}", list(words.iter().map(String::as_str))),
+            None if words.len() == 1 => format!("write {all}"),
+            None => format!("write one of {all}"),
         };
-        let message = match words.as_slice() {
-            [word] => format!("{} is not `{word}`, the only allowed value", self.shown()),
-            words => format!(
-                "{} is not one of {}",
-                self.shown(),
-                list(words.iter().map(String::as_str))
-            ),
+        let shown = self.shown();
+        let message = match words.len() {
+            1 => format!("{shown} is not {all}, the only allowed value"),
+            _ => format!("{shown} is not one of {all}"),
         };
         self.value_error(codes::CONFIG_BAD_VALUE, message, help)
     }
@@ -490,8 +480,8 @@ fn first_sentence(text: &str) -> &str {
     }
 }
 
-fn type_name(name: &str) -> &'static str {
-    match name {
+fn type_name(kind: JsonType) -> &'static str {
+    match kind.to_string().as_str() {
         "string" => "a string",
         "integer" => "a whole number",
         "number" => "a number",

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::node::{MapEntry, StringOrigin, YamlNode, YamlString, YamlValue};
+use crate::node::{MapEntry, YamlNode, YamlValue};
 use crate::schema::file_schema;
 use crate::yaml;
 
@@ -43,13 +43,7 @@ fn long_form(short: &YamlNode) -> Option<YamlNode> {
     let location = short.location;
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     let (brokers, topics) = path.rsplit_once('/')?;
-    let text = |text: &str| {
-        YamlValue::Text(YamlString {
-            text: text.to_owned(),
-            origin: StringOrigin::File,
-            substitutions: Vec::new(),
-        })
-    };
+    let text = YamlValue::written;
     let list = |all: &str| {
         YamlValue::List(
             all.split(',')

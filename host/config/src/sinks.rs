@@ -64,7 +64,7 @@ pub(crate) fn read_entry(
     let config = draft.node(&at_config).map(YamlNode::to_json);
     let named = reach.named(&config.unwrap_or_default());
     // A built-in sink without `grant` is granted the resources that its config names.
-    let is_implied = facts.is_built_in() && draft.node(&under(at, "grant")).is_none();
+    let is_implied = facts.is_built_in() && !draft.has(at, "grant");
     let mut grants = if is_implied {
         Some(named.implied(&draft.folder))
     } else {
@@ -118,7 +118,7 @@ pub(crate) fn read_dead_letter(
             format!("`{DEAD_LETTER_SINK}` is reserved for the sink of the pipeline's dead letters");
         let help = "rename this sink, or, if it is for dead letters, move `dead_letter:` up \
                     beside `sinks:`";
-        draft.refuse::<()>(&at_taken, codes::CONFIG_BAD_NAME, message, help);
+        draft.add_error(&at_taken, codes::CONFIG_BAD_NAME, message, help);
     }
     let at = under(at_pipeline, "dead_letter");
     if draft.node(&at).is_none() {
@@ -130,10 +130,10 @@ pub(crate) fn read_dead_letter(
     let narrow_at_most = draft.value_or(&at, "narrow_at_most", raw::default_narrow_at_most());
     if window.is_some_and(|window| window.0.is_zero()) {
         let help = "write the period over which dead letters are counted, such as `1h`";
-        draft.refuse::<()>(
+        draft.add_error(
             &under(&at, "window"),
             codes::CONFIG_BAD_VALUE,
-            "`window` must be more than zero".to_owned(),
+            "`window` must be more than zero",
             help,
         );
     }
@@ -199,7 +199,7 @@ pub(crate) fn read_config(
         return None;
     }
     // A plugin marks a secret key with `writeOnly`. Keys with a secret name are registered already.
-    for entry in draft.node(at).map(YamlNode::entries).unwrap_or_default() {
+    for entry in draft.node(at).map_or_default(YamlNode::entries) {
         let is_secret = schema
             .pointer(&format!("/properties/{}/writeOnly", entry.key))
             .is_some_and(|mark| *mark == true);
@@ -266,8 +266,8 @@ pub(crate) fn read_limits(draft: &mut Draft, at: &[PathSegment]) -> Option<Limit
         match usize::try_from(bytes) {
             Ok(memory_bytes) if bytes >= MIN_MEMORY_BYTES => limits.memory_bytes = memory_bytes,
             _ => {
-                let message = "`memory` is too small for a plugin".to_owned();
-                draft.refuse::<()>(
+                let message = "`memory` is too small for a plugin";
+                draft.add_error(
                     &under(at, "memory"),
                     codes::CONFIG_BAD_VALUE,
                     message,
@@ -278,8 +278,8 @@ pub(crate) fn read_limits(draft: &mut Draft, at: &[PathSegment]) -> Option<Limit
     }
     if let Some(Some(Time(time))) = call {
         if time.is_zero() || time.as_millis() > MAX_CALL_MS {
-            let message = "`call` is out of range".to_owned();
-            draft.refuse::<()>(
+            let message = "`call` is out of range";
+            draft.add_error(
                 &under(at, "call"),
                 codes::CONFIG_BAD_VALUE,
                 message,
@@ -310,7 +310,7 @@ fn refuse_guarantee(
                 "plugin {plugin} is a deferred sink, which does not support at-most-once: an \
                  abort cannot undo a request that was already sent"
             );
-            draft.refuse::<()>(
+            draft.add_error(
                 at,
                 codes::CONFIG_GUARANTEE,
                 message,
@@ -330,7 +330,7 @@ fn refuse_guarantee(
          once; the pipeline promises {delivery}, {promise}"
     );
     let help = format!("write `delivery: at-least-once`, or use a plugin that supports {delivery}");
-    draft.refuse::<()>(at, codes::CONFIG_GUARANTEE, message, &help);
+    draft.add_error(at, codes::CONFIG_GUARANTEE, message, &help);
 }
 
 /// Refuses two identical sinks in one pipeline. Their target would get every record twice, or dead
@@ -359,7 +359,7 @@ pub(crate) fn refuse_duplicates(draft: &mut Draft, at_pipeline: &[PathSegment]) 
             let message = format!(
                 "sink {name} has the same plugin, config and grants as sink {twin}, so {harm}"
             );
-            draft.refuse::<()>(
+            draft.add_error(
                 &at_sink,
                 codes::CONFIG_SAME_SINK,
                 message,

@@ -6,7 +6,7 @@ use weir_http::S3Transport;
 use weir_protocol::PipelineId;
 
 use crate::bucket::StateS3;
-use crate::draft::{Draft, under};
+use crate::draft::{Draft, pipeline_path, under};
 use crate::node::PathSegment;
 use crate::{LedgerConfig, Report, StateBucket, StateLocation, codes};
 
@@ -24,10 +24,7 @@ impl Draft {
         pipeline: &PipelineId,
         ledger: &LedgerConfig,
     ) -> Result<StateLocation, Report> {
-        let at = [
-            PathSegment::Key("pipelines".to_owned()),
-            PathSegment::Key(pipeline.to_string()),
-        ];
+        let at = pipeline_path(pipeline.as_str());
         self.read_state_location(&at, ledger)
             .ok_or_else(|| self.report())
     }
@@ -40,27 +37,17 @@ impl Draft {
         ledger: &LedgerConfig,
     ) -> Option<StateLocation> {
         let at_state = under(at_pipeline, "state");
-        let at = under(&at_state, "folder");
         let at_s3 = under(&at_state, "s3");
         if self.node(&at_s3).is_some() {
-            if self.node(&at).is_some() {
+            if self.has(&at_state, "folder") {
                 let help = "keep one of them; `weir copy-state` moves the state from a folder \
                             into a bucket";
-                return self.refuse(
-                    &at_s3,
-                    codes::CONFIG_BAD_VALUE,
-                    "`state` has both `folder` and `s3`".to_owned(),
-                    help,
-                );
+                return self.refuse_value(&at_s3, "`state` has both `folder` and `s3`", help);
             }
             return self.read_state_bucket(&at_s3).map(StateLocation::Bucket);
         }
-        let named = self
-            .value_or::<Option<String>>(&at_state, "folder", None)?
-            .map(|path| self.absolute(&path));
-        match (named, ledger) {
-            (Some(folder), _) if folder.is_dir() => Some(StateLocation::Folder(folder)),
-            (Some(folder), _) => self.refuse_missing_folder(&at, &folder),
+        match (self.read_existing_folder(&at_state)?, ledger) {
+            (Some(folder), _) => Some(StateLocation::Folder(folder)),
             (None, LedgerConfig::Sqlite { path }) => {
                 Some(StateLocation::Folder(state_folder_beside(path)))
             }
@@ -73,12 +60,7 @@ impl Draft {
         let bucket = match shared.check() {
             Ok(bucket) => bucket.in_folder(&self.folder),
             Err(bad) => {
-                return self.refuse(
-                    &under(at, bad.key),
-                    codes::CONFIG_BAD_VALUE,
-                    bad.problem,
-                    bad.remedy,
-                );
+                return self.refuse_value(&under(at, bad.key), bad.problem, bad.remedy);
             }
         };
         match S3Transport::new(ca_file.map(|file| self.absolute(&file)).as_deref()) {
@@ -86,7 +68,7 @@ impl Draft {
             Err(error) => self.refuse_quoting(
                 &under(at, "ca_file"),
                 codes::CONFIG_BAD_VALUE,
-                error.to_string(),
+                &error.to_string(),
                 "write the path of a PEM file with certificates",
             ),
         }

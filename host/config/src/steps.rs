@@ -18,7 +18,7 @@ use weir_steps::format::Convert;
 
 use crate::catalog::Catalog;
 use crate::codes;
-use crate::draft::{Draft, keys, under};
+use crate::draft::{Draft, under};
 use crate::node::{PathSegment, YamlNode};
 use crate::spelling::list;
 
@@ -52,10 +52,9 @@ impl StepsReader<'_> {
                 None => None,
                 Some("window") if has_window => {
                     let help = "remove this window, or move it to a separate pipeline";
-                    self.draft.refuse(
+                    self.draft.refuse_value(
                         &under(&at, "window"),
-                        codes::CONFIG_BAD_VALUE,
-                        "a pipeline can have only one window".to_owned(),
+                        "a pipeline can have only one window",
                         help,
                     )
                 }
@@ -65,13 +64,11 @@ impl StepsReader<'_> {
                     None
                 }
                 Some("format") => self.format(&under(&at, "format"), number, input).await,
-                Some(kind) => match self.plugin(&at, kind, number, input).await {
-                    Some((step, digest)) => {
-                        digests.push(digest);
-                        Some(step)
-                    }
-                    None => None,
-                },
+                Some(kind) => {
+                    let (step, digest) = self.plugin(&at, kind, number, input).await.unzip();
+                    digests.extend(digest);
+                    step
+                }
             };
             match &mut steps.window {
                 Some(window) => window.after.extend(step),
@@ -95,22 +92,23 @@ impl StepsReader<'_> {
     /// Finds which of [`KINDS`] the step at `at` has, and refuses keys that do not go with that
     /// kind.
     fn kind(&mut self, at: &[PathSegment]) -> Option<&'static str> {
-        let written = keys(self.draft.node(at));
         let kinds: Vec<_> = KINDS
             .into_iter()
-            .filter(|kind| written.iter().any(|key| key == kind))
+            .filter(|kind| self.draft.has(at, kind))
             .collect();
         match *kinds.as_slice() {
             [kind] => {
-                if kind != "plugin" {
-                    self.refuse_unused(at, "config", &format!("beside `{kind}`"));
-                }
-                if kind != "filter" {
-                    self.refuse_unused(at, "failing", &format!("beside `{kind}`"));
-                }
-                if matches!(kind, "window" | "format") {
-                    self.refuse_unused(at, "limits", &format!("beside `{kind}`"));
-                    self.refuse_unused(at, "sha256", &format!("beside `{kind}`"));
+                let context = format!("beside `{kind}`");
+                let has_plugin = !matches!(kind, "window" | "format");
+                for (key, is_used) in [
+                    ("config", kind == "plugin"),
+                    ("failing", kind == "filter"),
+                    ("limits", has_plugin),
+                    ("sha256", has_plugin),
+                ] {
+                    if !is_used {
+                        self.refuse_unused(at, key, &context);
+                    }
                 }
                 Some(kind)
             }
@@ -118,17 +116,13 @@ impl StepsReader<'_> {
             [] => self.draft.refuse(
                 at,
                 codes::CONFIG_MISSING_KEY,
-                "this step does nothing".to_owned(),
+                "this step does nothing",
                 &format!("add one of {}", list(KINDS)),
             ),
             _ => {
                 let message = format!("one step cannot combine {}", list(kinds));
-                self.draft.refuse(
-                    at,
-                    codes::CONFIG_BAD_VALUE,
-                    message,
-                    "begin each step with its own `- `",
-                )
+                self.draft
+                    .refuse_value(at, message, "begin each step with its own `- `")
             }
         }
     }
@@ -137,7 +131,7 @@ impl StepsReader<'_> {
     fn refuse_unused(&mut self, at: &[PathSegment], key: &str, context: &str) {
         let at = under(at, key);
         if self.draft.node(&at).is_some() {
-            self.draft.refuse::<()>(
+            self.draft.add_error(
                 &at,
                 codes::CONFIG_UNKNOWN_KEY,
                 format!("`{key}` has no effect {context}"),
@@ -160,8 +154,7 @@ impl StepsReader<'_> {
             Some(message_and_advice) if !is_secret => message_and_advice,
             _ => (text, help),
         };
-        self.draft
-            .refuse_quoting(at, code, message.to_owned(), help)
+        self.draft.refuse_quoting(at, code, message, help)
     }
 
     async fn format(
@@ -203,9 +196,9 @@ impl Draft {
 
     /// Reads the mapping of types at `at` into a schema.
     pub(crate) fn types_at(&mut self, at: &[PathSegment]) -> Schema {
-        keys(self.node(at))
+        self.entry_paths(at)
             .iter()
-            .filter_map(|name| self.read_column(&under(at, name), name))
+            .filter_map(|(at, name)| self.read_column(at, name))
             .collect()
     }
 
@@ -213,12 +206,7 @@ impl Draft {
     fn read_column(&mut self, at: &[PathSegment], name: &str) -> Option<Column> {
         match Column::declare(name, &self.value_at::<String>(at)?) {
             Ok(column) => Some(column),
-            Err(help) => self.refuse(
-                at,
-                codes::CONFIG_BAD_VALUE,
-                "this is not a valid field type".to_owned(),
-                &help,
-            ),
+            Err(help) => self.refuse_value(at, "this is not a valid field type", &help),
         }
     }
 }

@@ -11,9 +11,8 @@ use weir_sources::SourceConfig;
 use weir_sources::kafka::KafkaSourceConfig;
 use weir_steps::route::joined_name;
 
-use crate::draft::{Draft, under};
+use crate::draft::{Draft, key_path, pipeline_path};
 use crate::each::{MAX_NAMES, SAMPLE_NAME, WrittenPattern};
-use crate::node::PathSegment;
 use crate::{Catalog, Config, PipelineConfig, ProcessVariables, Report, codes};
 
 const OVERRIDE: &str = ", or give it its own options under `each.overrides`";
@@ -85,16 +84,10 @@ impl Draft {
             return None;
         };
         if !source.starts_at_beginning() {
-            let at = ["pipelines", name.as_str(), "source", "kafka"];
-            let at = at.map(|key| PathSegment::Key(key.to_owned()));
+            let at = key_path(&["pipelines", name.as_str(), "source", "kafka", "start"]);
             let message = "with a pattern in `each`, a new topic must be read from its beginning";
             let help = "remove `start`, or move it to `each.overrides` for single topics";
-            return self.refuse(
-                &under(&at, "start"),
-                codes::CONFIG_BAD_VALUE,
-                message.to_owned(),
-                help,
-            );
+            return self.refuse_value(&at, message, help);
         }
         let (before, after) = source.topics().first()?.rsplit_once(SAMPLE_NAME)?;
         Some(TopicPattern {
@@ -134,8 +127,7 @@ impl TopicPattern {
         let mut trial = draft.with_copies(only_new, &ProcessVariables)?;
         trial.read_pipelines(Some(&config.ledger), catalog).await;
         new.retain(|id, name| {
-            let at = ["pipelines", id.as_str()].map(|key| PathSegment::Key(key.to_owned()));
-            let Some(error) = trial.error_at(&at) else {
+            let Some(error) = trial.error_at(&pipeline_path(id.as_str())) else {
                 return true;
             };
             let why = format!("{}: {}", error.path, error.message);
@@ -218,7 +210,7 @@ impl TopicPattern {
     /// that is written out under the name of a copy reads it.
     fn name_in<'a>(&self, topic: &'a str, config: &Config) -> Option<&'a str> {
         let (before, after) = &self.around;
-        let name = topic.strip_prefix(before)?.strip_suffix(after)?;
+        let name = topic.strip_circumfix(before, after)?;
         let is_replaced = config.pipelines.iter().any(|(id, other)| {
             other.settings.template.is_none()
                 && self.may_have(id)

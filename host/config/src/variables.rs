@@ -8,9 +8,7 @@ use std::path::{Path, PathBuf};
 use weir_records::secrets::is_secret_name;
 
 use crate::codes;
-use crate::node::{
-    PathSegment, StringOrigin, Substitution, YamlNode, YamlString, YamlValue, path_text,
-};
+use crate::node::{PathSegment, StringOrigin, Substitution, YamlNode, YamlString, YamlValue};
 use crate::report::ConfigError;
 use crate::spelling::nearest;
 
@@ -86,24 +84,17 @@ pub(crate) fn resolve(
 
 /// The path of each `${file:PATH}` in a tree whose variables are not replaced yet.
 pub(crate) fn secret_files(node: &YamlNode) -> Vec<&str> {
-    match &node.value {
-        YamlValue::Text(text) => {
-            let starts = text
-                .text
-                .match_indices("${")
-                .filter_map(|(at, _)| text.text.split_at_checked(at));
-            let unescaped = starts.filter(|(before, _)| !before.ends_with('$'));
-            unescaped
-                .filter_map(|(_, rest)| file_path(rest.get(2..)?.split_once('}')?.0))
-                .collect()
-        }
-        YamlValue::List(items) => items.iter().flat_map(secret_files).collect(),
-        YamlValue::Map(entries) => entries
-            .iter()
-            .flat_map(|entry| secret_files(&entry.node))
-            .collect(),
-        YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => Vec::new(),
-    }
+    let Some(text) = node.text() else {
+        return node.children().flat_map(secret_files).collect();
+    };
+    let starts = text
+        .text
+        .match_indices("${")
+        .filter_map(|(at, _)| text.text.split_at_checked(at));
+    let unescaped = starts.filter(|(before, _)| !before.ends_with('$'));
+    unescaped
+        .filter_map(|(_, rest)| file_path(rest.get(2..)?.split_once('}')?.0))
+        .collect()
 }
 
 /// Returns an expanded string with the present contents of its secret files. Returns `None` if one
@@ -111,9 +102,7 @@ pub(crate) fn secret_files(node: &YamlNode) -> Vec<&str> {
 pub(crate) fn with_current_files(string: &YamlString, folder: &Path) -> Option<String> {
     let mut text = string.text.clone();
     for Substitution { written, value } in string.substitutions.iter().rev() {
-        let name = written
-            .strip_prefix("${")
-            .and_then(|rest| rest.strip_suffix('}'));
+        let name = written.strip_circumfix("${", '}');
         if let Some(path) = name.and_then(file_path) {
             text.replace_range(value.clone(), &secret::read(&folder.join(path)).ok()?);
         }
@@ -178,7 +167,7 @@ impl VariableError {
             ),
             Self::Malformed { .. } if is_password => (
                 codes::CONFIG_BAD_VARIABLE,
-                "this password contains a `${` that does not begin a valid variable".to_owned(),
+                "this password contains a `${` that does not begin a valid variable",
                 "write `${NAME}` or `${file:PATH}`; there are no defaults. Write `$${` for a \
                  literal `${`"
                     .to_owned(),
@@ -196,13 +185,7 @@ impl VariableError {
                     .to_owned(),
             ),
         };
-        ConfigError {
-            code,
-            message,
-            help,
-            location: Some(node.location),
-            path: path_text(path),
-        }
+        ConfigError::new(code, message, help).at(node.location, path)
     }
 }
 

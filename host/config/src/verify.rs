@@ -19,6 +19,7 @@ use crate::catalog::PluginFacts;
 use crate::draft::{Draft, read_at_most, read_text, under};
 use crate::node::PathSegment;
 use crate::report::Report;
+use crate::schema_errors::written;
 use crate::variables::Variables;
 use crate::{SinkConfig, changes, codes, raw, sinks};
 
@@ -214,7 +215,7 @@ pub fn read(
     plugin: &str,
     facts: &dyn PluginFacts,
 ) -> Result<VerifyConfig, Report> {
-    let (folder, mut draft) = draft::<SinkFile>(file, variables)?;
+    let mut draft = draft::<SinkFile>(file, variables)?;
     let sink = sinks::read_entry(&mut draft, &[], Some((plugin, facts)));
     let input = read_input(&mut draft);
     let table = input
@@ -244,7 +245,7 @@ pub fn read(
                 forgets_commits,
                 count,
                 read,
-                folder,
+                folder: draft.folder,
             })
         }
         _ => Err(draft.report()),
@@ -257,7 +258,7 @@ pub fn read_step(
     variables: &dyn Variables,
     plugin: &StepPlugin,
 ) -> Result<VerifyStepConfig, Report> {
-    let (_, mut draft) = draft::<StepFile>(file, variables)?;
+    let mut draft = draft::<StepFile>(file, variables)?;
     let config_json = sinks::read_config(
         &mut draft,
         &under(&[], "config"),
@@ -278,17 +279,11 @@ pub fn read_step(
     }
 }
 
-/// Reads a file and validates it against the schema of `F`. Returns its folder and its draft.
-fn draft<F: JsonSchema>(
-    file: &Path,
-    variables: &dyn Variables,
-) -> Result<(PathBuf, Draft), Report> {
+/// Reads a file and validates it against the schema of `F`.
+fn draft<F: JsonSchema>(file: &Path, variables: &dyn Variables) -> Result<Draft, Report> {
     let (folder, text) = read_text(file, "docs/reference/verify.md has")?;
     let schema = schemars::schema_for!(F).to_value();
-    Ok((
-        folder.clone(),
-        Draft::from_text_with_schema(file, folder, text, variables, &schema)?,
-    ))
+    Draft::parse(file, folder, text, variables, &schema, Default::default())
 }
 
 fn read_input(draft: &mut Draft) -> Option<(Input, Vec<Bytes>)> {
@@ -308,10 +303,9 @@ fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
     match draft.value_at::<Json>(&at)? {
         record @ Json::String(_) => Some(Refused::Record(as_bytes(&record))),
         fields if format == Format::Json => Some(Refused::Fields(as_bytes(&fields))),
-        _ => draft.refuse(
+        _ => draft.refuse_value(
             &at,
-            codes::CONFIG_BAD_VALUE,
-            "only JSON records have fields".to_owned(),
+            "only JSON records have fields",
             "write the whole record as a string",
         ),
     }
@@ -320,13 +314,12 @@ fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
 /// Reads the sample records from `input.records` or `input.file`. The result is empty if the suite
 /// should generate them.
 fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
-    let at = [PathSegment::Key("input".to_owned())];
+    let at = under(&[], "input");
     let (samples, at_samples) = match (&input.records, &input.file) {
         (Some(_), Some(_)) => {
-            let message = "both `records` and `file` are set".to_owned();
-            return draft.refuse(
+            let message = "both `records` and `file` are set";
+            return draft.refuse_value(
                 &under(&at, "file"),
-                codes::CONFIG_BAD_VALUE,
                 message,
                 "write either `records` or `file`",
             );
@@ -341,10 +334,9 @@ fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
         ),
         (None, None) if input.columns.is_empty() => return Some(Vec::new()),
         (None, None) => {
-            let message = "`columns` needs `records`".to_owned();
-            return draft.refuse(
+            let message = "`columns` needs `records`";
+            return draft.refuse_value(
                 &under(&at, "columns"),
-                codes::CONFIG_BAD_VALUE,
                 message,
                 "add `records` or `file`, or remove the columns",
             );
@@ -356,10 +348,7 @@ fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
 }
 
 fn as_bytes(record: &Json) -> Bytes {
-    match record {
-        Json::String(text) => Bytes::from(text.clone()),
-        other => Bytes::from(other.to_string()),
-    }
+    written(record).into()
 }
 
 fn read_file(draft: &mut Draft, at: &[PathSegment], path: &str) -> Option<Vec<Bytes>> {
@@ -380,9 +369,8 @@ fn read_file(draft: &mut Draft, at: &[PathSegment], path: &str) -> Option<Vec<By
     if bytes.len() as u64 > MAX_SAMPLES_BYTES {
         let message =
             format!("the file of records {shown} has more than {MAX_SAMPLES_BYTES} bytes");
-        return draft.refuse(
+        return draft.refuse_value(
             at,
-            codes::CONFIG_BAD_VALUE,
             message,
             "use fewer records; the suite repeats them as needed",
         );
@@ -403,10 +391,9 @@ pub(crate) fn check_columns(
     columns: &[String],
 ) -> Option<()> {
     match (format, columns.is_empty()) {
-        (FormatName::Csv, false)
-        | (FormatName::Opaque | FormatName::Lines | FormatName::Json, true) => Some(()),
+        (FormatName::Csv, false) => Some(()),
         (FormatName::Csv, true) => {
-            let message = "CSV records without column names are not allowed".to_owned();
+            let message = "CSV records without column names are not allowed";
             draft.refuse(
                 at,
                 codes::CONFIG_MISSING_KEY,
@@ -414,11 +401,11 @@ pub(crate) fn check_columns(
                 "add `columns: [name, …]`, as in the header of a file",
             )
         }
-        (FormatName::Opaque | FormatName::Lines | FormatName::Json, false) => {
-            let message = "only CSV records have columns".to_owned();
-            draft.refuse(
+        (_, true) => Some(()),
+        (_, false) => {
+            let message = "only CSV records have columns";
+            draft.refuse_value(
                 &under(at, "columns"),
-                codes::CONFIG_BAD_VALUE,
                 message,
                 "write `format: csv`, or remove the columns",
             )
@@ -453,9 +440,8 @@ fn check_records(
                 at.push(PathSegment::Item(index));
             }
             let message = format!("record {} {problem}", index + 1);
-            return draft.refuse(
+            return draft.refuse_value(
                 &at,
-                codes::CONFIG_BAD_VALUE,
                 message,
                 "write one record of the format, without its line feed",
             );

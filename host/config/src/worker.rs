@@ -18,8 +18,8 @@ use weir_sources::kafka::KafkaSourceConfig;
 use weir_steps::{Inputs, Steps};
 
 use crate::catalog::Catalog;
-use crate::draft::{Draft, under};
-use crate::node::YamlNode;
+use crate::draft::{Draft, key_path, under};
+use crate::node::MapEntry;
 use crate::report::Report;
 use crate::steps::StepsReader;
 use crate::steps::raw::Step;
@@ -139,12 +139,13 @@ pub async fn check(
     catalog: &dyn Catalog,
 ) -> Result<WorkerConfig, Report> {
     options.convert_configs(catalog);
-    let mut draft = Draft::from_text_with_schema(
+    let mut draft = Draft::parse(
         Path::new("options"),
         options.folder(),
         options.text(),
         variables,
         &schema(),
+        Default::default(),
     )?;
     draft.refuse_for_worker(&[]);
     let delivery = draft
@@ -176,7 +177,7 @@ pub async fn check(
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
     if let Some(sink) = &mut sink {
         let letters = dead_letter.iter().flatten().next();
-        let facts = catalog.facts(&sink.plugin).and_then(Result::ok);
+        let facts = catalog.usable(&sink.plugin);
         let has_spools = delivery == Some(Delivery::ExactlyOnce)
             && facts.is_some_and(|facts| facts.guarantee() == Guarantee::Deferred);
         sink.set_aside = draft.read_set_aside(letters.map(|(sink, _)| sink), has_spools);
@@ -223,7 +224,7 @@ pub async fn check(
             answers,
         }),
         Err(error) => {
-            draft.refuse::<()>(
+            draft.add_error(
                 &under(&[], "steps"),
                 error.code,
                 error.message,
@@ -249,31 +250,33 @@ impl Connection {
     /// Reads and checks the YAML of a `LOGIN` frame.
     pub fn read(folder: PathBuf, yaml: String, variables: &dyn Variables) -> Result<Self, Report> {
         let schema = schemars::schema_for!(KafkaSourceConfig).to_value();
-        let mut draft = Draft::from_text_with_schema(
+        let mut draft = Draft::parse(
             Path::new("options"),
             folder.clone(),
             yaml,
             variables,
             &schema,
+            Default::default(),
         )?;
         let source = match draft.value_at(&[]) {
             Some(source) if draft.errors.is_empty() => source,
             _ => return Err(draft.report()),
         };
-        let at = under(&[], "sasl");
-        let text = |node: &YamlNode| Some(node.text()?.text.clone());
-        let own = ["mechanism", "user"]
-            .into_iter()
-            .filter_map(|key| Some((format!("weir.{key}"), text(draft.node(&under(&at, key))?)?)));
-        let extensions = draft
-            .node(&under(&at, "extensions"))
-            .into_iter()
-            .flat_map(YamlNode::entries);
-        let login = own
-            .chain(extensions.filter_map(|entry| {
-                Some((format!("weir.extension.{}", entry.key), text(&entry.node)?))
-            }))
-            .collect();
+        let mut login = Vec::new();
+        if let Some(sasl) = draft.root.get("sasl") {
+            for key in ["mechanism", "user"] {
+                login.extend(
+                    sasl.text_of(key)
+                        .map(|text| (format!("weir.{key}"), text.to_owned())),
+                );
+            }
+            for MapEntry { key, node, .. } in sasl.entries_of("extensions") {
+                login.extend(
+                    node.text()
+                        .map(|it| (format!("weir.extension.{key}"), it.text.clone())),
+                );
+            }
+        }
         Ok(Self {
             source,
             folder,
@@ -297,20 +300,16 @@ fn read_input(draft: &mut Draft) -> Option<Input> {
 /// Refuses the sink and the dead-letter sink if they are idempotent, and so rely on stable record
 /// ids. `why` says why the ids are not stable.
 fn refuse_idempotent(draft: &mut Draft, catalog: &dyn Catalog, why: &str, help: &str) {
-    for at in [
-        under(&[], "plugin"),
-        under(&under(&[], "dead_letter"), "plugin"),
-    ] {
+    for at in [under(&[], "plugin"), key_path(&["dead_letter", "plugin"])] {
         let Some(plugin) = draft.value_at::<String>(&at) else {
             continue;
         };
         if catalog
-            .facts(&plugin)
-            .and_then(Result::ok)
+            .usable(&plugin)
             .is_some_and(|facts| facts.guarantee() == Guarantee::Idempotent)
         {
             let message = format!("plugin {plugin} stores records under their ids, but {why}");
-            draft.refuse::<()>(
+            draft.add_error(
                 &at,
                 codes::CONFIG_GUARANTEE,
                 message,

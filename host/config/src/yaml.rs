@@ -9,9 +9,7 @@ use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 use serde_json::Number;
 
 use crate::codes;
-use crate::node::{
-    FileLocation, MapEntry, PathSegment, StringOrigin, YamlNode, YamlString, YamlValue, path_text,
-};
+use crate::node::{FileLocation, MapEntry, PathSegment, YamlNode, YamlValue};
 use crate::report::ConfigError;
 use crate::steps::PROGRAMS;
 
@@ -33,17 +31,14 @@ pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<YamlNod
         values: 0,
         errors,
     };
-    match reader.document() {
-        Ok(node) => node,
-        Err(FatalSyntaxError(error)) => {
-            errors.push(*error);
-            None
-        }
-    }
+    reader.document().unwrap_or_else(|error| {
+        errors.push(*error);
+        None
+    })
 }
 
 /// An error that ends parsing.
-struct FatalSyntaxError(Box<ConfigError>);
+type FatalSyntaxError = Box<ConfigError>;
 
 /// Builds the tree from the events of the YAML parser.
 struct YamlReader<'t, 'e> {
@@ -76,15 +71,13 @@ impl<'t> YamlReader<'t, '_> {
             }
         }
         if root.is_none() {
-            self.errors.push(ConfigError {
-                code: codes::CONFIG_SYNTAX,
-                message: "the file is empty".to_owned(),
-                help: "begin with `ledger: sqlite://weir.db`; docs/reference/configuration.md \
-                       lists all options"
-                    .to_owned(),
-                location: None,
-                path: String::new(),
-            });
+            let help = "begin with `ledger: sqlite://weir.db`; docs/reference/configuration.md \
+                       lists all options";
+            self.errors.push(ConfigError::new(
+                codes::CONFIG_SYNTAX,
+                "the file is empty",
+                help,
+            ));
         }
         Ok(root)
     }
@@ -206,19 +199,16 @@ impl<'t> YamlReader<'t, '_> {
             path.push(PathSegment::Key(key.clone()));
             let (event, span) = self.next()?;
             let node = self.node(event, &span, path)?;
-            let path_of_key = path_text(path);
-            path.pop();
             if let Some(first) = entries.iter().find(|entry| entry.key == key) {
-                self.errors.push(ConfigError {
-                    code: codes::CONFIG_DUPLICATE_KEY,
-                    message: format!(
+                let error = ConfigError::new(
+                    codes::CONFIG_DUPLICATE_KEY,
+                    format!(
                         "`{key}` appears twice; the first is on line {}",
                         first.key_location.line
                     ),
-                    help: "remove one of them, or give it another name".to_owned(),
-                    location: Some(key_location),
-                    path: path_of_key,
-                });
+                    "remove one of them, or give it another name",
+                );
+                self.errors.push(error.at(key_location, path));
             } else {
                 entries.push(MapEntry {
                     key,
@@ -226,6 +216,7 @@ impl<'t> YamlReader<'t, '_> {
                     node,
                 });
             }
+            path.pop();
         }
     }
 
@@ -252,13 +243,7 @@ impl<'t> YamlReader<'t, '_> {
         span: &Span,
         path: &[PathSegment],
     ) -> YamlValue {
-        let string = || {
-            YamlValue::Text(YamlString {
-                text: text.to_owned(),
-                origin: StringOrigin::File,
-                substitutions: Vec::new(),
-            })
-        };
+        let string = || YamlValue::written(text);
         if tag.is_some_and(|tag| tag.core_suffix() == Some("str")) {
             return string();
         }
@@ -266,13 +251,10 @@ impl<'t> YamlReader<'t, '_> {
             && matches!(path.last(), Some(PathSegment::Key(key)) if PROGRAMS.contains(&key.as_str()))
         {
             let start = span.tag_start.unwrap_or(span.start);
-            self.errors.push(ConfigError {
-                code: codes::CONFIG_SYNTAX,
-                message: "in YAML, a value without quotes cannot begin with `!`".to_owned(),
-                help: QUOTE_PROGRAM.to_owned(),
-                location: Some(location(&Span::empty(start))),
-                path: path_text(path),
-            });
+            let message = "in YAML, a value without quotes cannot begin with `!`";
+            let error = ConfigError::new(codes::CONFIG_SYNTAX, message, QUOTE_PROGRAM);
+            self.errors
+                .push(error.at(location(&Span::empty(start)), path));
             return string();
         }
         self.refuse_tag(tag, span, path);
@@ -285,13 +267,12 @@ impl<'t> YamlReader<'t, '_> {
 
     fn refuse_tag(&mut self, tag: Option<&Tag>, span: &Span, path: &[PathSegment]) {
         if let Some(tag) = tag {
-            self.errors.push(ConfigError {
-                code: codes::CONFIG_SYNTAX,
-                message: format!("the tag `{}` is not supported", tag.original()),
-                help: "remove it; to make a value a string, put it in quotes".to_owned(),
-                location: Some(location(span)),
-                path: path_text(path),
-            });
+            let error = ConfigError::new(
+                codes::CONFIG_SYNTAX,
+                format!("the tag `{}` is not supported", tag.original()),
+                "remove it; to make a value a string, put it in quotes",
+            );
+            self.errors.push(error.at(location(span), path));
         }
     }
 
@@ -332,13 +313,7 @@ impl<'t> YamlReader<'t, '_> {
 }
 
 fn fatal_error(location: FileLocation, message: impl Into<String>, help: &str) -> FatalSyntaxError {
-    FatalSyntaxError(Box::new(ConfigError {
-        code: codes::CONFIG_SYNTAX,
-        message: message.into(),
-        help: help.to_owned(),
-        location: Some(location),
-        path: String::new(),
-    }))
+    Box::new(ConfigError::new(codes::CONFIG_SYNTAX, message, help).at(location, &[]))
 }
 
 fn location(span: &Span) -> FileLocation {
@@ -365,11 +340,7 @@ fn trimmed(location: FileLocation, text: &str) -> FileLocation {
 
 /// The number of values in a tree, including its root.
 fn count(node: &YamlNode) -> usize {
-    1 + match &node.value {
-        YamlValue::List(items) => items.iter().map(count).sum(),
-        YamlValue::Map(entries) => entries.iter().map(|entry| count(&entry.node)).sum(),
-        _ => 0,
-    }
+    1 + node.children().map(count).sum::<usize>()
 }
 
 /// Interprets an unquoted word as null, a boolean or a number. Returns `None` if it is a string.

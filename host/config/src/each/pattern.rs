@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::{EachExpansion, insert_name, merge};
 use crate::codes;
-use crate::node::{MapEntry, PathSegment, YamlNode, YamlValue, descend_mut};
+use crate::draft::{key_path, keys};
+use crate::node::{MapEntry, YamlNode, YamlValue, descend_mut};
 
 /// The value of `${each}` in the sample copy. That copy is checked even while no topic matches, and
 /// its source tells how to reach the brokers.
@@ -42,7 +43,7 @@ impl EachExpansion<'_> {
                     &template,
                     each.key_location,
                     codes::CONFIG_BAD_VALUE,
-                    message,
+                    &message,
                     help,
                 );
             }
@@ -115,14 +116,14 @@ fn read_pattern(pipeline: &mut YamlNode, each: &YamlNode) -> Result<WrittenPatte
     }
     Ok(WrittenPattern {
         except,
-        overridden: crate::draft::keys(overrides).into_iter().collect(),
+        overridden: keys(overrides).into_iter().collect(),
         json: each.to_json(),
     })
 }
 
 /// Sets `topics` in the pipeline's source, unless it already names exactly that topic.
 fn set_topic(pipeline: &mut YamlNode, topic: YamlNode) -> Result<(), Mistake> {
-    let at = ["source", "kafka"].map(|key| PathSegment::Key(key.to_owned()));
+    let at = key_path(&["source", "kafka"]);
     let Some(YamlValue::Map(keys)) = descend_mut(pipeline, &at).map(|node| &mut node.value) else {
         let help = "write a list of names, such as `each: [items, stock]`";
         return Err(("a pattern in `each` needs a Kafka source".to_owned(), help));

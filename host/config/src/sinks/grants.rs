@@ -8,7 +8,7 @@ use std::str::FromStr;
 use weir_engine::{Folder, Grants, HostPort, Remedy, TcpGrant};
 
 use crate::catalog::PluginFacts;
-use crate::draft::{Draft, keys, under};
+use crate::draft::{Draft, under};
 use crate::node::PathSegment;
 use crate::reach::NamedResources;
 use crate::{codes, raw};
@@ -70,7 +70,7 @@ fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[PathSegment], examples: &str)
                 let shown = draft.shown(&at);
                 let message = format!("{shown} is not a host name and a port");
                 let help = format!("write `host:port` without scheme and path, such as {examples}");
-                draft.refuse::<()>(&at, codes::CONFIG_BAD_GRANT, message, &help);
+                draft.add_error(&at, codes::CONFIG_BAD_GRANT, message, &help);
             }
         }
     }
@@ -79,8 +79,7 @@ fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[PathSegment], examples: &str)
 
 fn read_folders(draft: &mut Draft, at: &[PathSegment]) -> Vec<Folder> {
     let mut folders = Vec::new();
-    for guest in keys(draft.node(at)) {
-        let at = under(at, &guest);
+    for (at, guest) in draft.entry_paths(at) {
         if let Some(folder) = draft.value_at(&at) {
             folders.extend(read_folder(draft, &at, guest, folder));
         }
@@ -90,10 +89,9 @@ fn read_folders(draft: &mut Draft, at: &[PathSegment]) -> Vec<Folder> {
 
 fn read_env(draft: &mut Draft, at: &[PathSegment]) -> BTreeMap<String, String> {
     let mut env = BTreeMap::new();
-    for name in keys(draft.node(at)) {
-        let at = under(at, &name);
+    for (at, name) in draft.entry_paths(at) {
         if name.is_empty() || name.contains(['=', '\0']) {
-            draft.refuse::<()>(
+            draft.add_error(
                 &at,
                 codes::CONFIG_BAD_GRANT,
                 format!("`{name}` is not a valid variable name"),
@@ -184,7 +182,7 @@ pub(super) fn refuse_missing_grants(
             .or_default()
             .push(format!("{}{why}", missing.interface));
     }
-    let at = if draft.node(&under(at, "grant")).is_some() {
+    let at = if draft.has(at, "grant") {
         under(at, "grant")
     } else {
         at.to_vec()
@@ -194,6 +192,6 @@ pub(super) fn refuse_missing_grants(
             "plugin {plugin} needs {}, which this sink does not grant",
             interfaces.join(" and ")
         );
-        draft.refuse::<()>(&at, codes::CONFIG_GRANT_MISSING, message, &help);
+        draft.add_error(&at, codes::CONFIG_GRANT_MISSING, message, &help);
     }
 }

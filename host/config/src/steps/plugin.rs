@@ -12,7 +12,7 @@ use weir_sources::DELETED;
 use super::raw::Failing;
 use super::{StepsReader, json_records, span};
 use crate::draft::under;
-use crate::node::{PathSegment, YamlNode, path_text};
+use crate::node::{PathSegment, YamlNode};
 use crate::{ConfigError, codes, pin, sinks};
 
 /// The keys of a step whose value is a VRL program.
@@ -25,7 +25,7 @@ pub(crate) fn name(step: &YamlNode) -> Option<&str> {
     if PROGRAMS.iter().any(|key| step.get(key).is_some()) {
         Some(VRL)
     } else {
-        Some(&step.get("plugin")?.text()?.text)
+        step.text_of("plugin")
     }
 }
 
@@ -69,7 +69,7 @@ impl StepsReader<'_> {
                 &plugin.description().config_schema,
             )?
         };
-        let is_filter = name == VRL && self.draft.node(&under(&at_config, "filter")).is_some();
+        let is_filter = name == VRL && self.draft.has(&at_config, "filter");
         let mut setup = StepSetup {
             pipeline: self.pipeline.to_owned(),
             name: format!("step {number} ({label})"),
@@ -113,7 +113,7 @@ impl StepsReader<'_> {
         let help = "install Weir's package, which contains it; or run `make steps` in Weir's \
                     source, and copy build/steps/vrl.wasm into the plugin folder";
         self.draft
-            .refuse(at, codes::CONFIG_PLUGIN_MISSING, message.to_owned(), help)
+            .refuse(at, codes::CONFIG_PLUGIN_MISSING, message, help)
     }
 
     /// Reports the error that a step's plugin found in its config, at the text that the plugin
@@ -160,12 +160,7 @@ impl StepsReader<'_> {
                 .split_once('\n')
                 .unwrap_or((plugin_message, default_help))
         };
-        self.draft.errors.push(ConfigError {
-            code,
-            message: format!("{step}: {message}"),
-            help: help.to_owned(),
-            location,
-            path: path_text(at_kind),
-        });
+        let error = ConfigError::new(code, format!("{step}: {message}"), help);
+        self.draft.errors.push(error.at(location, at_kind));
     }
 }

@@ -9,7 +9,6 @@ use weir_steps::{WindowStep, mentions};
 use super::{PROGRAMS, StepsReader};
 use crate::draft::{keys, under};
 use crate::hints::{self, Hint};
-use crate::node::YamlNode;
 
 const WEEK: Duration = Duration::from_hours(7 * 24);
 
@@ -41,7 +40,7 @@ impl StepsReader<'_> {
         for field in &window.by {
             warnings.extend(self.nested_key_warning(window, field));
         }
-        for sink in keys(self.draft.node(&under(self.at, "sinks"))) {
+        for sink in keys(self.draft.child(self.at, "sinks")) {
             let gets_rows = step.late.as_ref().is_none_or(|late| late.as_str() != sink);
             if gets_rows {
                 warnings.extend(self.dated_files_warning(window, &sink));
@@ -63,7 +62,7 @@ impl StepsReader<'_> {
             .zip(steps.iter().filter_map(|at| self.draft.node(at)))
             .skip_while(|(_, step)| step.get("window").is_none());
         let programs = after.filter_map(|(number, step)| {
-            Some((number, PROGRAMS.iter().find_map(|key| text(step, key))?))
+            Some((number, PROGRAMS.iter().find_map(|key| step.text_of(key))?))
         });
         // The search ends at a program that reads the flat key, because it may build the object for
         // the later programs.
@@ -79,15 +78,17 @@ impl StepsReader<'_> {
     /// Warns if a sink dates its files by the clock or in UTC, although it gets a window's rows. A
     /// sink knows neither the pipeline's event time nor the window's time zone.
     fn dated_files_warning(&self, window: &Window, sink: &str) -> Option<String> {
-        let node = self.draft.node(&under(&under(self.at, "sinks"), sink))?;
+        let node = self.draft.child(self.at, "sinks")?.get(sink)?;
         let DatedNames {
             template,
             time,
             zone,
         } = hints::of_sink(node, self.catalog)?;
-        let config = node
-            .get("config")
-            .filter(|config| text(config, &template).is_some_and(|names| names.contains('%')))?;
+        let config = node.get("config").filter(|config| {
+            config
+                .text_of(&template)
+                .is_some_and(|names| names.contains('%'))
+        })?;
         if config.get(&time).is_none() {
             let template = template.escape_debug();
             let time = time.escape_debug();
@@ -104,8 +105,4 @@ impl StepsReader<'_> {
             zone.escape_debug()
         ))
     }
-}
-
-fn text<'a>(node: &'a YamlNode, key: &str) -> Option<&'a str> {
-    Some(&node.get(key)?.text()?.text)
 }

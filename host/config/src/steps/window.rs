@@ -76,13 +76,11 @@ impl StepsReader<'_> {
             .iter()
             .filter_map(|at| self.parse(at, FIELD_HELP))
             .collect();
-        let at_rows = under(at, "rows");
-        let names = keys(self.draft.node(&at_rows)).into_iter();
-        let rows = names
-            .filter_map(|name| {
-                self.aggregate(&under(&at_rows, &name))
-                    .map(|aggregate| (name, aggregate))
-            })
+        let rows = self
+            .draft
+            .entry_paths(&under(at, "rows"))
+            .into_iter()
+            .filter_map(|(at, name)| Some((name, self.aggregate(&at)?)))
             .collect();
         if !self.draft.is_valid_at(at) {
             return None;
@@ -121,10 +119,9 @@ impl StepsReader<'_> {
         }
         let Time(length) = self.draft.value_at(at)?;
         if length.is_zero() {
-            return self.draft.refuse(
+            return self.draft.refuse_value(
                 at,
-                codes::CONFIG_BAD_VALUE,
-                "`every` must be more than zero".to_owned(),
+                "`every` must be more than zero",
                 "write the length of a window, such as `1m`",
             );
         }
@@ -141,7 +138,7 @@ impl StepsReader<'_> {
             return self.draft.refuse(
                 &at,
                 codes::CONFIG_MISSING_KEY,
-                "a pipeline with a window needs `time`".to_owned(),
+                "a pipeline with a window needs `time`",
                 help,
             );
         };
@@ -175,7 +172,7 @@ impl StepsReader<'_> {
             Some(near) => self.draft.refuse_quoting(
                 at,
                 codes::CONFIG_BAD_VALUE,
-                format!("a window has no function `{word}`"),
+                &format!("a window has no function `{word}`"),
                 &format!("write `{near}`"),
             ),
             None => self.parse(
@@ -198,8 +195,8 @@ impl StepsReader<'_> {
     /// `drop`, and `None` after an error.
     fn late(&mut self, at: &[PathSegment]) -> Option<Option<SinkId>> {
         let late: String = self.draft.value_at(at)?;
-        let shown = self.draft.node(at)?.shown(&self.draft.text);
-        let sinks = keys(self.draft.node(&under(self.at, "sinks")));
+        let shown = self.draft.shown(at);
+        let sinks = keys(self.draft.child(self.at, "sinks"));
         let (message, help) = match (late == DROP, sinks.contains(&late)) {
             (true, false) => return Some(None),
             (false, true) if sinks.len() > 1 => return SinkId::try_from(late).ok().map(Some),
@@ -230,8 +227,7 @@ impl StepsReader<'_> {
                 )
             }
         };
-        self.draft
-            .refuse(at, codes::CONFIG_BAD_VALUE, message, &help)
+        self.draft.refuse_value(at, message, &help)
     }
 
     /// Refuses a delivery other than exactly-once, and sinks that show records before the commit.
@@ -250,18 +246,14 @@ impl StepsReader<'_> {
                  or missing rows"
             );
             self.draft
-                .refuse::<()>(&at, codes::CONFIG_GUARANTEE, message, "remove `delivery`");
+                .add_error(&at, codes::CONFIG_GUARANTEE, message, "remove `delivery`");
         }
         for (at_sink, _) in self.draft.all_sinks(self.at) {
             let at = under(&at_sink, "plugin");
             let Some(plugin) = self.draft.value_at::<String>(&at) else {
                 continue;
             };
-            let guarantee = self
-                .catalog
-                .facts(&plugin)
-                .and_then(Result::ok)
-                .map(|facts| facts.guarantee());
+            let guarantee = self.catalog.usable(&plugin).map(|facts| facts.guarantee());
             if matches!(
                 guarantee,
                 Some(Guarantee::Idempotent | Guarantee::AtLeastOnce)
@@ -270,7 +262,7 @@ impl StepsReader<'_> {
                     "plugin {plugin} is not transactional, so a crash could leave wrong output of \
                      the window in its target"
                 );
-                self.draft.refuse::<()>(
+                self.draft.add_error(
                     &at,
                     codes::CONFIG_GUARANTEE,
                     message,

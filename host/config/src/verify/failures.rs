@@ -106,10 +106,10 @@ pub(super) fn read(draft: &mut Draft) -> Vec<TargetFailure> {
             })),
             (None, Some(start), Some(stop)) => FailureTrigger::Commands { start, stop },
             _ => {
-                draft.refuse::<()>(
+                draft.add_error(
                     &at,
                     codes::CONFIG_BAD_VALUE,
-                    "this entry does not say how the suite provokes the failure".to_owned(),
+                    "this entry does not say how the suite provokes the failure",
                     "write either `response`, or both `start` and `stop`",
                 );
                 continue;

@@ -21,13 +21,9 @@ pub(super) fn read(draft: &mut Draft, format: Format, samples: &[Bytes]) -> Opti
         .collect();
     // Refuses a top-level key, but only if the file has it.
     let mut refuse = |key: &str, message: &str, help: &str| {
-        draft.node(&under(&[], key))?;
-        draft.refuse::<()>(
-            &under(&[], key),
-            codes::CONFIG_BAD_VALUE,
-            message.to_owned(),
-            help,
-        )
+        if draft.has(&[], key) {
+            draft.add_error(&under(&[], key), codes::CONFIG_BAD_VALUE, message, help);
+        }
     };
     if key.is_empty() {
         for name in ["deletes", "version"] {

@@ -225,13 +225,8 @@ fn path(option: &str) -> Vec<String> {
 }
 
 fn refuse(option: &str, message: &str, help: &str) -> Report {
-    let error = ConfigError {
-        code: codes::CONFIG_SYNTAX,
-        message: message.to_owned(),
-        help: help.to_owned(),
-        location: None,
-        path: option.to_owned(),
-    };
+    let mut error = ConfigError::new(codes::CONFIG_SYNTAX, message, help);
+    error.path = option.to_owned();
     Report::new(Path::new("options"), "", vec![error])
 }
 

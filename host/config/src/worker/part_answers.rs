@@ -4,7 +4,6 @@ use std::fmt;
 
 use weir_protocol::question::AnsweredEvents;
 
-use crate::codes;
 use crate::draft::{Draft, under};
 
 /// What the operator has found out about the part with an idempotency key.
@@ -50,10 +49,9 @@ pub(super) fn read(draft: &mut Draft) -> (Vec<PartAnswer>, AnsweredEvents) {
             continue;
         }
         about_parts.extend(PartAnswer::parse(&text).or_else(|| {
-            draft.refuse(
+            draft.refuse_value(
                 &under(&[], "resolve"),
-                codes::CONFIG_BAD_VALUE,
-                "this is no answer to a question".to_owned(),
+                "this is no answer to a question",
                 "write `ID:CHOICE`, as the job's error shows it",
             )
         }));
