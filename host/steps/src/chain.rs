@@ -75,19 +75,11 @@ impl Chain {
     pub fn schema(&mut self, input: Option<&Schema>) -> Option<Arc<Schema>> {
         let pass = |schema: Schema, Link { instance, .. }: &Link| {
             let kept = instance.touched()?.apply(&schema);
-            match instance.output() {
-                Input {
-                    format: Format::Json,
-                    ..
-                } => Some(kept),
-                Input {
-                    format: Format::Csv,
-                    columns,
-                } => Some(schema::of_header(&kept, columns)),
-                Input {
-                    format: Format::Lines | Format::Opaque,
-                    ..
-                } => None,
+            let output = instance.output();
+            match output.format {
+                Format::Json => Some(kept),
+                Format::Csv => Some(schema::of_header(&kept, &output.columns)),
+                Format::Lines | Format::Opaque => None,
             }
         };
         self.schemas.get(input?, |input| {

@@ -56,12 +56,10 @@ impl SteppedReader {
         if end.is_none() {
             inner.span_gaps();
         }
-        let chains = source.chains.clone();
-        let intake = source.intake.clone();
         Self {
             inner,
-            chains,
-            intake,
+            chains: source.chains.clone(),
+            intake: source.intake.clone(),
             place: source.inner.describe(split, None),
             next,
             end,

@@ -78,7 +78,10 @@ impl Adder {
     /// Fails if the input has no fields, or lacks a column. With `times_given`, the records need no
     /// time field, and each call of [`Adder::add`] must bring their earlier times.
     pub fn new(window: Arc<Window>, input: &Input, times_given: bool) -> Result<Self, SourceError> {
-        let mut picker = picker(input)?;
+        let message = "a window needs JSON or CSV, and its input has no fields. Set the source's \
+                       `format`, or put a `map` step first";
+        let mut picker = fields::picker(input)
+            .ok_or_else(|| SourceError::stop(STEP_INPUT, message.to_owned()))?;
         let mut want =
             |field| fields::want(&mut picker, field).map_err(|error| in_step("window", error));
         let time = if times_given {
@@ -292,12 +295,6 @@ impl TimeReader {
         )
         .map(|time| (time.ms, time.nanos))
     }
-}
-
-fn picker(input: &Input) -> Result<Picker, SourceError> {
-    let message = "a window needs JSON or CSV, and its input has no fields. Set the source's \
-                   `format`, or put a `map` step first";
-    fields::picker(input).ok_or_else(|| SourceError::stop(STEP_INPUT, message.to_owned()))
 }
 
 fn read_time(time: &EventTime, record: &Picked<'_>, slot: &Slot) -> Result<Timestamp, String> {
