@@ -114,12 +114,15 @@ use clap::{CommandFactory as _, Parser as _};
 use indicatif::MultiProgress;
 use weir_config::{Report, editor_schema};
 use weir_engine::Natives;
-use weir_protocol::Code;
+use weir_ledger::LedgerError;
+use weir_protocol::{Code, ProtocolError};
+use weir_records::source::SourceError;
 use weir_service::supervisor::RunError;
 
 use crate::error::{Exit, code};
 use crate::telemetry;
 use args::Command;
+use ledger::ledger_failure;
 use output::Output;
 
 pub use args::Cli;
@@ -261,6 +264,28 @@ impl From<RunError> for Failure {
             code: error.code,
             message: error.message,
             exit: error.exit,
+        }
+    }
+}
+
+impl From<LedgerError> for Failure {
+    fn from(error: LedgerError) -> Self {
+        ledger_failure(error)
+    }
+}
+
+impl From<ProtocolError> for Failure {
+    fn from(error: ProtocolError) -> Self {
+        ledger_failure(error)
+    }
+}
+
+impl From<SourceError> for Failure {
+    fn from(error: SourceError) -> Self {
+        Failure::Coded {
+            code: error.code,
+            message: error.message,
+            exit: Exit::NotPossible,
         }
     }
 }

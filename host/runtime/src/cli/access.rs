@@ -16,7 +16,7 @@ use weir_service::clock;
 use weir_service::supervisor::{self, Outcome, RunError, RunOptions};
 
 use super::Failure;
-use super::ledger::{ledger_failure, open};
+use super::ledger::open;
 
 const NOTICE_AFTER: Duration = Duration::from_secs(5);
 
@@ -34,13 +34,8 @@ pub(super) async fn with_pipeline<T>(
     work: impl AsyncFnOnce(&PipelineAccess) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let mut access = PipelineAccess::without_pause(config);
-    let reader = weir_service::ledger::open_reader(config).await;
-    if let Some(reader) = reader.map_err(ledger_failure)?
-        && reader
-            .pauses()
-            .await
-            .map_err(ledger_failure)?
-            .contains_key(id)
+    if let Some(reader) = weir_service::ledger::open_reader(config).await?
+        && reader.pauses().await?.contains_key(id)
     {
         let claim = supervisor::command_claim(&open(config).await?)?;
         let held = with_notice(id, HeldPipeline::for_command(&claim, id)).await;

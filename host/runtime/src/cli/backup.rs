@@ -116,7 +116,7 @@ async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFac
             })
             .await?;
             let mut facts = Vec::new();
-            for summary in reader.pipelines().await.map_err(ledger_failure)? {
+            for summary in reader.pipelines().await? {
                 facts.push(history(reader.as_ref(), &summary.pipeline).await?);
             }
             Ok(facts)
@@ -124,8 +124,7 @@ async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFac
         LedgerConfig::Sqlite { .. } => Err(missing(config)),
         LedgerConfig::Postgres { url } => {
             let reader = PostgresLedger::open_read_only(url)
-                .await
-                .map_err(ledger_failure)?
+                .await?
                 .ok_or_else(|| missing(config))?;
             dump(&reader, to).await.map_err(explain)
         }

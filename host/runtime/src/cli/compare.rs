@@ -27,10 +27,10 @@ use weir_service::supervisor::RunError;
 use weir_sources::kafka::NewestEvents;
 
 use super::Failure;
-use super::ledger::{history, ledger_failure, open_read_only};
+use super::ledger::{history, open_read_only};
 use super::load::load;
 use super::migration::change_history;
-use super::offsets::{KafkaPipeline, source_failure};
+use super::offsets::KafkaPipeline;
 use super::output::Output;
 use super::pause::PauseArgs;
 use super::resync::checks::shared_table;
@@ -166,9 +166,7 @@ impl Comparer<'_> {
         if self.args.fix {
             fix::discard_leftovers(self, id).await?;
         }
-        let before = SchemaHistory::read(self.reader, id)
-            .await
-            .map_err(ledger_failure)?;
+        let before = SchemaHistory::read(self.reader, id).await?;
         let catch_up = CatchUp {
             id,
             kafka: &kafka,
@@ -355,10 +353,7 @@ async fn open_reader(
     config: &SinkConfig,
 ) -> Result<Option<TableReader>, Failure> {
     let steps = &endpoints.config.settings.steps;
-    let inputs = steps
-        .inputs(&endpoints.input())
-        .await
-        .map_err(source_failure)?;
+    let inputs = steps.inputs(&endpoints.input()).await?;
     let Some(sink) = endpoints.sink(id.clone(), config, &inputs) else {
         return Ok(None);
     };

@@ -11,7 +11,7 @@ use weir_pipeline::queue;
 use weir_protocol::PipelineId;
 
 use super::args::{Cli, Command, ConfigArgs};
-use super::ledger::{ledger_failure, open_read_only};
+use super::ledger::open_read_only;
 use super::output::Output;
 use super::{Failure, dispatch};
 use crate::error::{Exit, code};
@@ -67,9 +67,9 @@ pub(super) async fn copies(
     (file, draft): (&Path, &Draft),
     reader: &dyn LedgerReader,
 ) -> Result<Vec<PipelineId>, Failure> {
-    let known = reader.pipelines().await.map_err(ledger_failure)?;
+    let known = reader.pipelines().await?;
     let mut names = BTreeSet::from_iter(known.into_iter().map(|it| it.pipeline));
-    names.extend(reader.pauses().await.map_err(ledger_failure)?.into_keys());
+    names.extend(reader.pauses().await?.into_keys());
     let mut copies = Vec::new();
     for id in &names {
         let is_queue = || {
@@ -80,7 +80,7 @@ pub(super) async fn copies(
         if draft.pattern_of(id.as_str()) != Some(pattern.as_str()) || is_queue() {
             continue;
         }
-        let facts = reader.peek(id).await.map_err(ledger_failure)?;
+        let facts = reader.peek(id).await?;
         let owner = facts.and_then(|facts| facts.manifest.past.config);
         if owner.is_none_or(|owner| Path::new(&owner).file_name() == file.file_name()) {
             copies.push(id.clone());

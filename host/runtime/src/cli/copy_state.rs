@@ -17,7 +17,7 @@ use weir_service::units::counted;
 
 use super::Failure;
 use super::args::CopyStateArgs;
-use super::ledger::{history, ledger_failure, open, open_read_only, unknown_pipeline};
+use super::ledger::{history, open, open_read_only, unknown_pipeline};
 use super::output::Output;
 use crate::error::{Exit, code};
 
@@ -66,8 +66,7 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
         ))
     };
     let (copied, whole) = copy(from.as_ref(), to.as_ref()).await.map_err(failed)?;
-    let decided =
-        PipelineState::from_facts(&history(reader.as_ref(), id).await?).map_err(ledger_failure)?;
+    let decided = PipelineState::from_facts(&history(reader.as_ref(), id).await?)?;
     for name in needed_files(&decided)
         .iter()
         .filter(|name| !whole.contains(name))

@@ -12,7 +12,7 @@ use weir_service::units::{grouped, size};
 
 use super::Failure;
 use super::args::EpochsArgs;
-use super::ledger::{history, ledger_failure, open_read_only};
+use super::ledger::{history, open_read_only};
 use super::output::{Output, table};
 use crate::error::Exit;
 
@@ -21,7 +21,7 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
     let reader =
         open_read_only(&Draft::read(&args.config.config, &ProcessVariables)?.ledger()?).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
-    let times = reader.times(&args.pipeline).await.map_err(ledger_failure)?;
+    let times = reader.times(&args.pipeline).await?;
     let shown = facts.decisions.len().saturating_sub(args.last);
     let decisions = facts.decisions.get(shown..).unwrap_or_default();
     let states = CommitStates::of(&facts);
@@ -236,7 +236,7 @@ fn decision_json(
     times: &Times,
     states: &CommitStates<'_>,
 ) -> Result<Value, Failure> {
-    let head = decision.head().map_err(ledger_failure)?;
+    let head = decision.head()?;
     let (records, bytes) = read_in(decision);
     let handles: Vec<Value> = decision
         .handles

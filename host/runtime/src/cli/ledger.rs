@@ -18,16 +18,14 @@ pub(super) async fn open_read_only(
     config: &LedgerConfig,
 ) -> Result<Box<dyn LedgerReader>, Failure> {
     ledger::open_reader(config)
-        .await
-        .map_err(ledger_failure)?
+        .await?
         .ok_or_else(|| missing(config))
 }
 
 /// Opens an existing ledger for writing.
 pub(super) async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, Failure> {
     ledger::open_existing(config)
-        .await
-        .map_err(ledger_failure)?
+        .await?
         .ok_or_else(|| missing(config))
 }
 
@@ -45,10 +43,10 @@ pub(super) async fn history(
     reader: &dyn LedgerReader,
     pipeline: &PipelineId,
 ) -> Result<PipelineFacts, Failure> {
-    if let Some(facts) = reader.history(pipeline).await.map_err(ledger_failure)? {
+    if let Some(facts) = reader.history(pipeline).await? {
         return Ok(facts);
     }
-    let known = reader.pipelines().await.map_err(ledger_failure)?;
+    let known = reader.pipelines().await?;
     Err(unknown_pipeline(
         pipeline,
         "the ledger",
@@ -65,8 +63,7 @@ pub(super) async fn with_queues(
     let mut all = vec![history(reader, id).await?];
     for summary in reader
         .pipelines()
-        .await
-        .map_err(ledger_failure)?
+        .await?
         .iter()
         .filter(|other| queue::is_of(other.pipeline.as_str(), id.as_str()))
     {
@@ -82,8 +79,7 @@ pub(super) async fn with_queues(
 
 /// The window state of the pipeline's newest decision, or an empty state if it has none.
 pub(super) fn window_state(facts: &PipelineFacts) -> Result<WindowState, Failure> {
-    Ok(PipelineState::from_facts(facts)
-        .map_err(ledger_failure)?
+    Ok(PipelineState::from_facts(facts)?
         .window()
         .cloned()
         .unwrap_or_default())
@@ -110,7 +106,11 @@ pub(super) fn unknown_pipeline<'a>(
 
 /// Converts an error of the ledger into the failure of a command.
 pub(super) fn ledger_failure(error: impl Into<LedgerError>) -> Failure {
-    let stop = Stop::from_ledger(error.into());
+    stopped(Stop::from_ledger(error.into()))
+}
+
+/// The failure of a command that the state of the ledger has stopped.
+pub(super) fn stopped(stop: Stop) -> Failure {
     Failure::Coded {
         code: stop.code,
         message: stop.message,

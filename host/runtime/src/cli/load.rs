@@ -41,8 +41,7 @@ pub(super) async fn load_with(
         ..
     } = loaded.with_copies(discovery).await?;
     if discovery != Discovery::Sample {
-        let tables = routed_tables(&config).await;
-        for (id, tables) in tables.map_err(super::ledger::ledger_failure)? {
+        for (id, tables) in routed_tables(&config).await? {
             let pipeline = config.pipelines.entry(id);
             pipeline.and_modify(|pipeline| pipeline.set_tables(&tables));
         }
@@ -56,18 +55,13 @@ pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure
     if !config.has_default_ledger {
         return Ok(());
     }
-    let unreadable = super::ledger::ledger_failure;
-    let Some(reader) = weir_service::ledger::open_reader(&config.ledger)
-        .await
-        .map_err(unreadable)?
-    else {
+    let Some(reader) = weir_service::ledger::open_reader(&config.ledger).await? else {
         return Ok(());
     };
-    for summary in reader.pipelines().await.map_err(unreadable)? {
+    for summary in reader.pipelines().await? {
         let owner = reader
             .peek(&summary.pipeline)
-            .await
-            .map_err(unreadable)?
+            .await?
             .and_then(|facts| facts.manifest.past.config);
         // Only the name counts, because the folder may have moved.
         if let Some(owner) =

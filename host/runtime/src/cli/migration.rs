@@ -14,7 +14,7 @@ use weir_records::migration::Answers;
 
 use super::Failure;
 use super::access::with_pipeline;
-use super::ledger::{history, ledger_failure, open_read_only};
+use super::ledger::{history, open_read_only};
 use super::output::Output;
 use super::pause::{PauseArgs, end_pause, is_paused, living_host};
 use crate::error::{Exit, code};
@@ -104,9 +104,7 @@ pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exi
     let config = Draft::read(&args.pause.config.config, &ProcessVariables)?.ledger()?;
     let reader = open_read_only(&config).await?;
     history(&*reader, id).await?;
-    let mut schemas = SchemaHistory::read(&*reader, id)
-        .await
-        .map_err(ledger_failure)?;
+    let mut schemas = SchemaHistory::read(&*reader, id).await?;
     if args.answers().is_none() && args.clear.is_none() {
         show(id, &schemas, output);
         return Ok(Exit::Done);
@@ -149,14 +147,9 @@ pub(super) async fn change_history(
     }
     let work = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
         let facts = history(&*reader, id).await?;
-        let mut schemas = SchemaHistory::load(&**ledger, id)
-            .await
-            .map_err(ledger_failure)?;
+        let mut schemas = SchemaHistory::load(&**ledger, id).await?;
         change(&mut schemas)?;
-        schemas
-            .save(&**ledger, &facts)
-            .await
-            .map_err(ledger_failure)?;
+        schemas.save(&**ledger, &facts).await?;
         Ok(schemas)
     };
     let changed = with_pipeline(config, id, async |access| access.with_lease(work).await).await;

@@ -7,14 +7,14 @@ use clap::Args;
 use serde_json::{Value, json};
 use weir_config::{Config, PipelineConfig, SourceConfig};
 use weir_protocol::{PipelineId, PipelineState, Positions};
-use weir_records::source::{PartitionLag, SourceError};
+use weir_records::source::PartitionLag;
 use weir_service::units::grouped;
 use weir_sources::kafka::KafkaSourceConfig;
 use weir_steps::position::all_of_source;
 
 use super::Failure;
 use super::args::{ConfigArgs, EngineArgs};
-use super::ledger::{ledger_failure, unknown_pipeline};
+use super::ledger::unknown_pipeline;
 use super::load::load;
 use super::output::{Output, table};
 use crate::error::{Exit, code};
@@ -69,17 +69,16 @@ pub(super) async fn offsets(args: OffsetsArgs, output: Output) -> Result<Exit, F
     let id = &args.pipeline;
     let (config, _) = load(&args.config.config, &args.engine).await?;
     let KafkaPipeline { source, folder, .. } = KafkaPipeline::of(&config, id)?;
-    let reader = weir_service::ledger::open_reader(&config.ledger).await;
     let mut decided = Positions::new();
-    if let Some(reader) = reader.map_err(ledger_failure)?
-        && let Some(facts) = reader.peek(id).await.map_err(ledger_failure)?
+    if let Some(reader) = weir_service::ledger::open_reader(&config.ledger).await?
+        && let Some(facts) = reader.peek(id).await?
     {
         if facts.manifest.past.moved {
             tracing::warn!(
                 "pipeline {id} has moved to Flink; these are its offsets before the move"
             );
         }
-        let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+        let state = PipelineState::from_facts(&facts)?;
         decided = all_of_source(state.positions());
     }
     // The ledger's offsets are worth showing even if the brokers do not respond.
@@ -98,7 +97,7 @@ pub(super) async fn offsets(args: OffsetsArgs, output: Output) -> Result<Exit, F
         ));
     }
     if let Some(error) = error {
-        return Err(source_failure(error));
+        return Err(error.into());
     }
     if !output.json {
         let lags: Option<u64> = partitions.iter().map(lag).sum();
@@ -106,14 +105,6 @@ pub(super) async fn offsets(args: OffsetsArgs, output: Output) -> Result<Exit, F
         output.tell(&format!("{id}: the total lag is {lag}"));
     }
     Ok(Exit::Done)
-}
-
-pub(super) fn source_failure(error: SourceError) -> Failure {
-    Failure::Coded {
-        code: error.code,
-        message: error.message,
-        exit: Exit::NotPossible,
-    }
 }
 
 fn lag(partition: &PartitionLag) -> Option<u64> {

@@ -64,13 +64,13 @@ impl PauseArgs {
             }
             complete_without_host(self, id, &config, &*reader).await
         };
-        ledger.pause(&self.pipeline).await.map_err(ledger_failure)?;
+        ledger.pause(&self.pipeline).await?;
         wait(&self.pipeline).await?;
         // The host starts no further copy once it has followed the pattern's pause. Each copy also
         // needs a pause of its own, whose lease the commands take.
         let copies = copies(&self.pipeline, (&self.config.config, &draft), &*reader).await?;
         for copy in &copies {
-            ledger.pause(copy).await.map_err(ledger_failure)?;
+            ledger.pause(copy).await?;
         }
         for copy in &copies {
             wait(copy).await?;
@@ -81,11 +81,7 @@ impl PauseArgs {
 
 /// Whether the ledger has a pause for the pipeline, complete or not.
 pub(super) async fn is_paused(reader: &dyn LedgerReader, id: &PipelineId) -> Result<bool, Failure> {
-    Ok(reader
-        .pauses()
-        .await
-        .map_err(ledger_failure)?
-        .contains_key(id))
+    Ok(reader.pauses().await?.contains_key(id))
 }
 
 /// Ends a pause, so that a running host starts the pipeline again.
@@ -112,7 +108,7 @@ pub(super) async fn pause(args: PauseArgs, output: Output) -> Result<Exit, Failu
 pub(super) async fn resume(args: ResumeArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pipeline;
     let (draft, config, reader) = open_for(&args.config, id).await?;
-    let pauses = reader.pauses().await.map_err(ledger_failure)?;
+    let pauses = reader.pauses().await?;
     let mut paused = copies(id, (&args.config.config, &draft), &*reader).await?;
     paused.push(id.clone());
     paused.retain(|id| pauses.contains_key(id));
@@ -152,10 +148,10 @@ async fn open_for(
     let mut names = draft.pipeline_names();
     let config = draft.clone().ledger()?;
     let reader = open_read_only(&config).await?;
-    let paused = reader.pauses().await.map_err(ledger_failure)?;
+    let paused = reader.pauses().await?;
     names.extend(paused.keys().map(PipelineId::to_string));
     // A replay queue has no pause of its own. The pause of its pipeline covers it.
-    let facts = reader.peek(id).await.map_err(ledger_failure)?;
+    let facts = reader.peek(id).await?;
     let is_stored = facts.is_some()
         && !names
             .iter()
@@ -169,7 +165,7 @@ async fn open_for(
 
 /// The holder of the ledger's lease, unless that process has provably ended.
 pub(super) async fn living_host(reader: &dyn LedgerReader) -> Result<Option<Holder>, Failure> {
-    let holder = reader.holder().await.map_err(ledger_failure)?;
+    let holder = reader.holder().await?;
     let here = Holder::this_process().ok();
     Ok(holder.filter(|holder| here.is_none_or(|here| !holder.is_gone(&here))))
 }
@@ -181,7 +177,7 @@ async fn wait_for_host(
     reader: &dyn LedgerReader,
 ) -> Result<bool, Failure> {
     loop {
-        let Some(pause) = reader.pauses().await.map_err(ledger_failure)?.remove(id) else {
+        let Some(pause) = reader.pauses().await?.remove(id) else {
             return Err(ledger_failure(weir_ledger::LedgerError::NotPaused {
                 pipeline: id.clone(),
             }));
@@ -226,15 +222,12 @@ async fn complete_without_host(
 /// Describes the pending commits and aborts of a pipeline and its replay queues.
 async fn pending(reader: &dyn LedgerReader, id: &PipelineId) -> Result<Vec<String>, Failure> {
     let mut lines = Vec::new();
-    if reader.peek(id).await.map_err(ledger_failure)?.is_none() {
+    if reader.peek(id).await?.is_none() {
         return Ok(lines);
     }
     for facts in with_queues(reader, id).await? {
-        let times: Times = reader
-            .times(&facts.pipeline)
-            .await
-            .map_err(ledger_failure)?;
-        let owed = Owed::of(&facts, &times).map_err(ledger_failure)?;
+        let times: Times = reader.times(&facts.pipeline).await?;
+        let owed = Owed::of(&facts, &times)?;
         for commit in &owed.transactions {
             let expiry = commit.left_ms.map_or_else(String::new, |left| {
                 let left = time(Duration::from_millis(left));
@@ -265,7 +258,7 @@ async fn pending(reader: &dyn LedgerReader, id: &PipelineId) -> Result<Vec<Strin
 
 /// The error that the host reports for a pipeline, after a colon. It is empty if there is none.
 async fn last_error(reader: &dyn LedgerReader, id: &PipelineId) -> Result<String, Failure> {
-    let stored = reader.host_status().await.map_err(ledger_failure)?;
+    let stored = reader.host_status().await?;
     let status = HostStatus::read(&stored.unwrap_or_default());
     let note = status.get(id).and_then(|status| status.note.as_ref());
     Ok(note.map(|note| format!(": {note}")).unwrap_or_default())

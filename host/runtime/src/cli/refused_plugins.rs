@@ -10,7 +10,6 @@ use weir_protocol::{PipelineId, PipelineState};
 use super::Failure;
 use super::access::PipelineAccess;
 use super::args::RunArgs;
-use super::ledger::ledger_failure;
 use super::load::{catalog, check_draft, plugin_file, refuse_foreign_ledger};
 use super::one_shot::run_together;
 use super::topics::Discovery;
@@ -60,16 +59,15 @@ async fn with_pending_commits(
     config: &Config,
     refused: &[String],
 ) -> Result<Vec<PipelineId>, Failure> {
-    let reader = weir_service::ledger::open_reader(&config.ledger).await;
-    let Some(reader) = reader.map_err(ledger_failure)? else {
+    let Some(reader) = weir_service::ledger::open_reader(&config.ledger).await? else {
         return Ok(Vec::new());
     };
     let mut owing = Vec::new();
     for (id, pipeline) in &config.pipelines {
-        let Some(facts) = reader.peek(id).await.map_err(ledger_failure)? else {
+        let Some(facts) = reader.peek(id).await? else {
             continue;
         };
-        let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+        let state = PipelineState::from_facts(&facts)?;
         let is_usable = |sink: &SinkConfig| !refused.contains(&sink.plugin);
         // The sinks of dead letters and of routed tables are not listed under their ids.
         let others_are_usable = pipeline

@@ -42,7 +42,7 @@ use super::Failure;
 use super::access::{PipelineAccess, with_pipeline};
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
-use super::ledger::{ledger_failure, open, open_read_only};
+use super::ledger::{open, open_read_only};
 use super::load::{load, refuse_foreign_ledger, selected};
 use super::output::Output;
 use crate::error::{Exit, code};
@@ -149,9 +149,7 @@ impl ReplayContext {
             Some(access) => access.ledger().await?,
             None => open(&config.ledger).await?,
         };
-        let schemas = SchemaHistory::load(&*ledger, id)
-            .await
-            .map_err(ledger_failure)?;
+        let schemas = SchemaHistory::load(&*ledger, id).await?;
         let store = ledger.queues().ok_or_else(|| {
             incomplete("this ledger does not support the queues that `weir replay` needs")
         })?;
@@ -176,11 +174,7 @@ impl ReplayContext {
         // The ledger lists a dead letter before its file appears. Read the files first, so that
         // none of them is newer than the list.
         let letters = letters::read(&paths, &mut left_out).await?;
-        let facts = open_read_only(&config.ledger)
-            .await?
-            .peek(id)
-            .await
-            .map_err(ledger_failure)?;
+        let facts = open_read_only(&config.ledger).await?.peek(id).await?;
         let letters =
             OpenLetters::of(&endpoints, &*store, facts.as_ref(), letters, args, accepted).await?;
         Ok(Self {
@@ -255,7 +249,7 @@ async fn replay_with(
             .collect();
         before.extend(new_queues);
         deliver::drain_queues(access, &config, &endpoints.plugins, &*store, &endpoints.id).await?;
-        let book = store.book(&endpoints.id).await.map_err(ledger_failure)?;
+        let book = store.book(&endpoints.id).await?;
         for queue in before.iter().filter(|it| !queue::has_late_letters(it)) {
             counts.entry(queue.sink.clone()).or_default().refused_again +=
                 deliver::refused_again(&book, queue);
@@ -268,8 +262,7 @@ async fn replay_with(
 async fn queues_of(store: &dyn Queues, pipeline: &PipelineId) -> Result<Vec<Queue>, Failure> {
     Ok(store
         .list()
-        .await
-        .map_err(ledger_failure)?
+        .await?
         .into_iter()
         .filter(|queue| queue.pipeline == *pipeline)
         .collect())
@@ -287,10 +280,7 @@ async fn enqueue(
             .entry(planned.queue.sink.clone())
             .or_default();
         for entries in planned.entries.chunks(LETTERS_PER_WRITE) {
-            let results = store
-                .append(&planned.queue, entries)
-                .await
-                .map_err(ledger_failure)?;
+            let results = store.append(&planned.queue, entries).await?;
             for taken in results {
                 match taken {
                     Taken::Now => counts.replayed += 1,
@@ -334,7 +324,7 @@ async fn discard(
             })
         }));
         for chunk in discards.chunks(LETTERS_PER_WRITE) {
-            store.discard(id, chunk).await.map_err(ledger_failure)?;
+            store.discard(id, chunk).await?;
         }
     }
     if output.json {

@@ -19,7 +19,7 @@ use super::Failure;
 use super::access::PipelineAccess;
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
-use super::ledger::{history, ledger_failure, open_read_only, with_queues};
+use super::ledger::{history, open_read_only, with_queues};
 use super::one_shot::settle;
 use super::output::Output;
 use super::rewind::{not_done, not_possible, reposition, with_known_pipeline};
@@ -172,10 +172,7 @@ fn describe(delivered_records: &[DeliveredRecords]) -> String {
 async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<bool, Failure> {
     let mut owes_commits = false;
     for facts in all {
-        for owed in Owed::of(facts, &Times::default())
-            .map_err(ledger_failure)?
-            .transactions
-        {
+        for owed in Owed::of(facts, &Times::default())?.transactions {
             if facts.manifest.sink(&owed.sink).is_some_and(is_deferred) {
                 ledger
                     .resolve(
@@ -185,8 +182,7 @@ async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<boo
                             answer: Answer::Committed,
                         },
                     )
-                    .await
-                    .map_err(ledger_failure)?;
+                    .await?;
             } else {
                 owes_commits = true;
             }
@@ -201,11 +197,7 @@ async fn commit_first(args: &ResetArgs, access: &PipelineAccess) -> Result<(), F
     let id = &args.pipeline;
     let errors = settle(access, &args.config.config, &args.engine, id).await?;
     let facts = history(&*open_read_only(&access.config).await?, id).await?;
-    let Some(owed) = Owed::of(&facts, &Times::default())
-        .map_err(ledger_failure)?
-        .transactions
-        .pop()
-    else {
+    let Some(owed) = Owed::of(&facts, &Times::default())?.transactions.pop() else {
         return Ok(());
     };
     let message = format!(

@@ -25,7 +25,7 @@ use super::Failure;
 use super::access::{PipelineAccess, with_pipeline};
 use super::args::ConfigArgs;
 use super::confirm::confirm;
-use super::ledger::{history, ledger_failure, open_read_only};
+use super::ledger::{history, open_read_only};
 use super::output::Output;
 use crate::error::{Exit, code};
 
@@ -56,7 +56,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     let pipeline = &args.pipeline;
     let Some(choice) = &args.choice else {
         let reader = open_read_only(&config).await?;
-        let all = reader.questions().await.map_err(ledger_failure)?;
+        let all = reader.questions().await?;
         if !all.contains_key(pipeline) {
             history(reader.as_ref(), pipeline).await?;
         }
@@ -142,15 +142,13 @@ impl Answering<'_> {
         let pipeline = &self.args.pipeline;
         let reader = open_read_only(&self.access.config).await?;
         if ![COMMITTED, LOST].contains(&self.choice) {
-            return self
-                .record(&reader.questions().await.map_err(ledger_failure)?)
-                .await;
+            return self.record(&reader.questions().await?).await;
         }
         // The facts are read before the questions. If a host starts the pipeline after that, the
         // generation in the facts is outdated, and the ledger refuses the notes.
         let facts = history(reader.as_ref(), pipeline).await?;
-        let all = reader.questions().await.map_err(ledger_failure)?;
-        let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+        let all = reader.questions().await?;
+        let state = PipelineState::from_facts(&facts)?;
         let mut pending = state.unconfirmed();
         if let Some(handle) = pending.find(|it| it.transaction.label.as_str() == self.id) {
             self.resolve_transaction(handle, &facts).await?;
@@ -165,8 +163,8 @@ impl Answering<'_> {
         }
         // A host that waits for another answer then starts again, and sees this one.
         let ledger = self.access.ledger().await?;
-        let withdrawn = questions::withdraw_open(&*ledger, &all, pipeline).await;
-        withdrawn.map(drop).map_err(ledger_failure)
+        questions::withdraw_open(&*ledger, &all, pipeline).await?;
+        Ok(())
     }
 
     /// Shows the effect of the choice, and asks for a confirmation.
@@ -207,14 +205,10 @@ impl Answering<'_> {
                 answer: None,
                 ..asked.clone()
             });
-            let reopened = ledger.write_question(pipeline, &reopen).await;
-            reopened.map_err(ledger_failure)?;
+            ledger.write_question(pipeline, &reopen).await?;
         }
-        let was_open = ledger.write_question(pipeline, &change).await;
-        was_open
-            .map_err(ledger_failure)?
-            .then_some(())
-            .ok_or_else(no_question)
+        let was_open = ledger.write_question(pipeline, &change).await?;
+        was_open.then_some(()).ok_or_else(no_question)
     }
 
     async fn resolve_transaction(
@@ -237,7 +231,7 @@ impl Answering<'_> {
             Err(LedgerError::Protocol(ProtocolError::Unnamed { .. })) => {
                 Err(not_pending(facts, self.id)?)
             }
-            resolved => resolved.map_err(ledger_failure),
+            resolved => Ok(resolved?),
         }
     }
 
@@ -246,7 +240,7 @@ impl Answering<'_> {
     async fn resolve_ids(&self, facts: &PipelineFacts, all: &Questions) -> Result<(), Failure> {
         self.confirm(&questions::about_ids())?;
         let forget = async |ledger: &Arc<dyn Ledger>| {
-            ids::forget(&**ledger, facts).await.map_err(ledger_failure)
+            ids::forget(&**ledger, facts).await.map_err(Failure::from)
         };
         let open = questions::open(all, &facts.pipeline);
         if open.iter().any(|it| it.question.id == ABOUT_IDS) {
@@ -275,8 +269,8 @@ impl Answering<'_> {
             removed: vec![note(PartFact::Found), note(PartFact::Missing)],
         };
         let ledger = self.access.ledger().await?;
-        let written = ledger.write_question(&facts.pipeline, &change).await;
-        written.map(drop).map_err(ledger_failure)
+        ledger.write_question(&facts.pipeline, &change).await?;
+        Ok(())
     }
 }
 
@@ -314,7 +308,7 @@ fn not_pending(facts: &PipelineFacts, label: &str) -> Result<Failure, Failure> {
     } else {
         "it is already resolved, or it belongs to no completed checkpoint in the ledger"
     };
-    let state = PipelineState::from_facts(facts).map_err(ledger_failure)?;
+    let state = PipelineState::from_facts(facts)?;
     let pending = String::from_iter(state.unconfirmed().map(|handle| {
         let it = &handle.transaction;
         let is_lost = state.known_lost().any(|lost| lost.transaction == *it);

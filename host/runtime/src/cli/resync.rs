@@ -24,9 +24,9 @@ use weir_steps::position::all_of_source;
 use super::Failure;
 use super::access::{PipelineAccess, with_pipeline};
 use super::confirm::confirm;
-use super::ledger::{history, ledger_failure, open_read_only};
+use super::ledger::{history, open_read_only};
 use super::load::load;
-use super::offsets::{KafkaPipeline, source_failure};
+use super::offsets::KafkaPipeline;
 use super::output::Output;
 use super::pause::{PauseArgs, end_pause, living_host};
 use super::rewind::offsets::new_positions;
@@ -67,17 +67,12 @@ pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Fai
     let suffix = format!("_before_{time}");
     checks::tables_to_move(&endpoints, &suffix).await?;
     checks::refuse_shared_tables(&*reader, &config, &facts).await?;
-    let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+    let state = PipelineState::from_facts(&facts)?;
     let decided = all_of_source(state.positions());
-    let partitions = kafka.source.offsets(kafka.folder, (&decided, None)).await;
-    let topics = BTreeSet::from_iter(
-        partitions
-            .map_err(source_failure)?
-            .into_iter()
-            .map(|it| it.topic),
-    );
-    let newest = kafka.source.newest_events(kafka.folder).await;
-    let mut named = Vec::from_iter(newest.map_err(source_failure)?.tables);
+    let partitions = kafka.source.offsets(kafka.folder, (&decided, None)).await?;
+    let topics = BTreeSet::from_iter(partitions.into_iter().map(|it| it.topic));
+    let newest = kafka.source.newest_events(kafka.folder).await?;
+    let mut named = Vec::from_iter(newest.tables);
     named.retain(|it| args.table.as_ref().is_none_or(|table| *table == it.name));
     let (signals, topics) = match &args.table {
         _ if kafka.source.has_rows_in_lines() => (
@@ -209,15 +204,18 @@ async fn skip_older_events(
             ),
             args.yes,
         )?;
-        let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
-        let scan_state = ledger.scan_state(id).await.map_err(ledger_failure)?;
+        let state = PipelineState::from_facts(&facts)?;
+        let scan_state = ledger.scan_state(id).await?;
         let stored = (&all_of_source(state.positions()), scan_state.as_deref());
         let choices = OffsetChoices {
             others: Some(OffsetChoice::Latest),
             ..OffsetChoices::default()
         };
-        let moves = kafka.source.plan_seek(kafka.folder, stored, &choices).await;
-        let (positions, seeks) = new_positions(state.positions(), &moves.map_err(source_failure)?);
+        let moves = kafka
+            .source
+            .plan_seek(kafka.folder, stored, &choices)
+            .await?;
+        let (positions, seeks) = new_positions(state.positions(), &moves);
         let mut moved = state.positions().clone();
         moved.extend(positions.clone());
         let plan = ResyncPlan {

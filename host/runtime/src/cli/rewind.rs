@@ -23,7 +23,7 @@ use super::Failure;
 use super::access::{PipelineAccess, with_pipeline};
 use super::args::RewindArgs;
 use super::confirm::confirm;
-use super::ledger::{history, ledger_failure, open_read_only};
+use super::ledger::{history, open_read_only, stopped};
 use super::output::Output;
 use crate::error::{Exit, code};
 
@@ -84,9 +84,7 @@ async fn refuse_old_rows(
     rewind: &Decision,
 ) -> Result<(), Failure> {
     let id = &args.pipeline;
-    let history = SchemaHistory::load(&**ledger, id)
-        .await
-        .map_err(ledger_failure)?;
+    let history = SchemaHistory::load(&**ledger, id).await?;
     if args.accept_old_rows || history.repairs_undone_by(rewind).is_empty() {
         return Ok(());
     }
@@ -187,14 +185,6 @@ async fn require_state(draft: Draft, facts: &PipelineFacts, to: Epoch) -> Result
         }
     }
     Ok(())
-}
-
-pub(super) fn stopped(stop: Stop) -> Failure {
-    Failure::Coded {
-        code: stop.code,
-        message: stop.message,
-        exit: Exit::LedgerRefused,
-    }
 }
 
 /// The text of the confirmation prompt.

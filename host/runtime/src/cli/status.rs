@@ -23,7 +23,7 @@ use super::Failure;
 use super::args::StatusArgs;
 use super::copies::paused_pattern;
 use super::epochs::dead_letters;
-use super::ledger::{history, ledger_failure, open_read_only, unknown_pipeline, window_state};
+use super::ledger::{history, open_read_only, unknown_pipeline, window_state};
 use super::output::{Output, table};
 use super::resolve::{describe, left_out_table};
 use crate::error::{Exit, code};
@@ -34,8 +34,8 @@ const COPIES_LISTED: usize = 10;
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let reader = open_read_only(&draft.clone().ledger()?).await?;
-    let known = reader.pipelines().await.map_err(ledger_failure)?;
-    let mut asked = reader.questions().await.map_err(ledger_failure)?;
+    let known = reader.pipelines().await?;
+    let mut asked = reader.questions().await?;
     let is_wanted = |id: &PipelineId| {
         let mut only = args.pipeline.iter();
         only.all(|only| only == id || draft.pattern_of(id.as_str()) == Some(only.as_str()))
@@ -52,14 +52,14 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     let mut open = BTreeMap::from_iter(asked.keys().map(|id| (id, questions::open(&asked, id))));
     open.retain(|_, questions| !questions.is_empty());
     let mut pipelines = pipelines(reader.as_ref(), is_wanted, &draft).await?;
-    let holder = reader.holder().await.map_err(ledger_failure)?;
+    let holder = reader.holder().await?;
     let here = Holder::this_process().map_err(|error| Failure::Coded {
         code: code::INTERNAL,
         message: format!("cannot identify this process: {error}"),
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
-    let mut host_status = match reader.host_status().await.map_err(ledger_failure)? {
+    let mut host_status = match reader.host_status().await? {
         Some(bytes) if !gone => HostStatus::read(&bytes),
         _ => Default::default(),
     };
@@ -262,27 +262,20 @@ async fn pipelines(
     is_wanted: impl Fn(&PipelineId) -> bool,
     draft: &Draft,
 ) -> Result<Vec<PipelineReport>, Failure> {
-    let known = reader.pipelines().await.map_err(ledger_failure)?;
+    let known = reader.pipelines().await?;
     let mut pipelines = Vec::new();
     let mut configured = Vec::from_iter(known.iter().map(|it| it.pipeline.to_string()));
     configured.retain(|name| draft.may_have(name));
     configured.extend(draft.pipeline_names());
-    let pauses = reader.pauses().await.map_err(ledger_failure)?;
-    let letters = reader.open_letters().await.map_err(ledger_failure)?;
+    let pauses = reader.pauses().await?;
+    let letters = reader.open_letters().await?;
     for summary in known.iter().filter(|summary| is_wanted(&summary.pipeline)) {
         // The facts should always exist, because a pipeline is never removed from a ledger.
-        let Some(facts) = reader
-            .peek(&summary.pipeline)
-            .await
-            .map_err(ledger_failure)?
-        else {
+        let Some(facts) = reader.peek(&summary.pipeline).await? else {
             continue;
         };
-        let times = reader
-            .times(&summary.pipeline)
-            .await
-            .map_err(ledger_failure)?;
-        let owed = Owed::of(&facts, &times).map_err(ledger_failure)?;
+        let times = reader.times(&summary.pipeline).await?;
+        let owed = Owed::of(&facts, &times)?;
         let configured = configured.iter().any(|name| {
             name == summary.pipeline.as_str()
                 || weir_pipeline::queue::is_of(summary.pipeline.as_str(), name)
@@ -301,13 +294,8 @@ async fn pipelines(
             owed,
             configured,
             open_letters,
-            notes: reader
-                .notes(&summary.pipeline)
-                .await
-                .map_err(ledger_failure)?,
-            schemas: SchemaHistory::read(reader, &summary.pipeline)
-                .await
-                .map_err(ledger_failure)?,
+            notes: reader.notes(&summary.pipeline).await?,
+            schemas: SchemaHistory::read(reader, &summary.pipeline).await?,
             pause: pause.cloned(),
             paused_as: paused_as.clone(),
             live_status: None,

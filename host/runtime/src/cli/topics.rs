@@ -17,9 +17,7 @@ use weir_sources::kafka::topics_in;
 use weir_steps::position::all_of_source;
 
 use super::Failure;
-use super::ledger::ledger_failure;
 use super::load::LoadedConfig;
-use super::offsets::source_failure;
 use crate::error::Exit;
 
 /// Where the topics of a pattern come from.
@@ -111,7 +109,7 @@ pub(super) async fn find_copies(
             tracing::warn!(%error, "cannot look for new topics until the ledger can be reached");
             return Ok(found);
         }
-        read => read.map_err(ledger_failure)?,
+        read => read?,
     };
     for (id, pattern) in &config.patterns {
         let listed = match discovery {
@@ -128,7 +126,7 @@ pub(super) async fn find_copies(
                 failure = Some((id.clone(), Stop::new(error.code, Then::Restart, message)));
                 Default::default()
             }
-            listed => listed.map_err(source_failure)?,
+            listed => listed?,
         };
         let (draft, catalog) = &loaded.origin;
         let needed =

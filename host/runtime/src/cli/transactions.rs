@@ -12,7 +12,7 @@ use weir_service::units::{ago, grouped, time};
 
 use super::Failure;
 use super::args::TransactionsArgs;
-use super::ledger::{history, ledger_failure, open_read_only};
+use super::ledger::{history, open_read_only};
 use super::output::{Output, table};
 use crate::error::Exit;
 
@@ -24,8 +24,8 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
     let configured = draft.may_have(args.pipeline.as_str());
     let reader = open_read_only(&draft.ledger()?).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
-    let times = reader.times(&args.pipeline).await.map_err(ledger_failure)?;
-    let owed = Owed::of(&facts, &times).map_err(ledger_failure)?;
+    let times = reader.times(&args.pipeline).await?;
+    let owed = Owed::of(&facts, &times)?;
     if output.json {
         let mut data = json!({
             "pipeline": facts.pipeline,

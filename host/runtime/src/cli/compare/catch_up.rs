@@ -12,8 +12,8 @@ use weir_steps::position::all_of_source;
 
 use super::not_possible;
 use crate::cli::Failure;
-use crate::cli::ledger::{history, ledger_failure};
-use crate::cli::offsets::{KafkaPipeline, source_failure};
+use crate::cli::ledger::history;
+use crate::cli::offsets::KafkaPipeline;
 use crate::cli::pause::{is_paused, living_host};
 
 const POLL: Duration = Duration::from_millis(500);
@@ -33,20 +33,19 @@ impl CatchUp<'_> {
     /// Each partition's offset of the last checkpoint and its end, and the state at that checkpoint.
     pub(super) async fn partitions(&self) -> Result<(Vec<PartitionLag>, PipelineState), Failure> {
         let facts = history(self.reader, self.id).await?;
-        let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+        let state = PipelineState::from_facts(&facts)?;
         let decided = all_of_source(state.positions());
         let partitions = self
             .kafka
             .source
             .offsets(self.kafka.folder, (&decided, None))
             .await;
-        Ok((partitions.map_err(source_failure)?, state))
+        Ok((partitions?, state))
     }
 
     /// Reads the newest events. Fails during a snapshot, whose rows have not all arrived.
     pub(super) async fn newest_events(&self) -> Result<NewestEvents, Failure> {
-        let newest = self.kafka.source.newest_events(self.kafka.folder).await;
-        let newest = newest.map_err(source_failure)?;
+        let newest = self.kafka.source.newest_events(self.kafka.folder).await?;
         if newest
             .unfinished_snapshot
             .is_some_and(|at| clock::since(at) < SNAPSHOT_PAUSE)

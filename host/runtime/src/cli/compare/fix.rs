@@ -23,8 +23,8 @@ use super::{Comparer, CopiedTable};
 use crate::cli::Failure;
 use crate::cli::access::{PipelineAccess, with_pipeline};
 use crate::cli::confirm::confirm_or;
-use crate::cli::ledger::{ledger_failure, open};
-use crate::cli::offsets::{KafkaPipeline, source_failure};
+use crate::cli::ledger::open;
+use crate::cli::offsets::KafkaPipeline;
 use crate::cli::pause::{end_pause, is_paused};
 use crate::cli::replay::deliver::{RECORDS_KEPT, drain_queues};
 use crate::cli::rewind::{not_done, reposition};
@@ -149,14 +149,12 @@ impl<'a> Fixer<'a> {
             folder,
             ..
         } = self.kafka;
-        let state = PipelineState::from_facts(facts).map_err(ledger_failure)?;
-        let scan_state = ledger
-            .scan_state(&facts.pipeline)
-            .await
-            .map_err(ledger_failure)?;
+        let state = PipelineState::from_facts(facts)?;
+        let scan_state = ledger.scan_state(&facts.pipeline).await?;
         let stored = (&all_of_source(state.positions()), scan_state.as_deref());
-        let raised = config.raise_versions(folder, stored, clock::now_ms()).await;
-        let raised = raised.map_err(source_failure)?;
+        let raised = config
+            .raise_versions(folder, stored, clock::now_ms())
+            .await?;
 
         let mut records = FixRecords::default();
         source
@@ -203,7 +201,7 @@ pub(super) async fn discard_leftovers(
     let Some(store) = open(&comparer.config.ledger).await?.queues() else {
         return Ok(());
     };
-    let queues = store.list().await.map_err(ledger_failure)?;
+    let queues = store.list().await?;
     if queues.iter().any(|queue| fix::is_waiting(queue, id)) {
         while_paused(comparer, id, async |access| discard(access, id).await).await?;
     }
@@ -211,9 +209,7 @@ pub(super) async fn discard_leftovers(
 }
 
 async fn discard(access: &PipelineAccess, id: &PipelineId) -> Result<(), Failure> {
-    fix::discard(&access.ledger().await?, id)
-        .await
-        .map_err(ledger_failure)
+    Ok(fix::discard(&access.ledger().await?, id).await?)
 }
 
 /// Pauses the pipeline for `work`, and then lets it run again unless it was paused before. After a

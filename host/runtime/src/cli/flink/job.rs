@@ -22,7 +22,7 @@ use weir_steps::position;
 use super::args::FlinkArgs;
 use super::not_possible;
 use crate::cli::Failure;
-use crate::cli::ledger::{ledger_failure, unknown_pipeline};
+use crate::cli::ledger::unknown_pipeline;
 use crate::cli::load::{LoadedConfig, load_draft, plugin_file};
 use crate::error::{Exit, code};
 
@@ -110,20 +110,13 @@ impl FlinkJob {
 
     /// Reads what the ledger stores about the pipeline, without taking the lease.
     pub(super) async fn stored(&self) -> Result<StoredPipeline, Failure> {
-        let Some(ledger) = weir_service::ledger::open_existing(&self.ledger)
-            .await
-            .map_err(ledger_failure)?
-        else {
+        let Some(ledger) = weir_service::ledger::open_existing(&self.ledger).await? else {
             return Ok(StoredPipeline::default());
         };
-        let facts = ledger.peek(self.id()).await.map_err(ledger_failure)?;
-        let scan_state = ledger.scan_state(self.id()).await.map_err(ledger_failure)?;
-        let asked = ledger.questions(None).await.map_err(ledger_failure)?;
-        let state = facts
-            .as_ref()
-            .map(PipelineState::from_facts)
-            .transpose()
-            .map_err(ledger_failure)?;
+        let facts = ledger.peek(self.id()).await?;
+        let scan_state = ledger.scan_state(self.id()).await?;
+        let asked = ledger.questions(None).await?;
+        let state = facts.as_ref().map(PipelineState::from_facts).transpose()?;
         Ok(StoredPipeline {
             decided: state
                 .as_ref()
@@ -215,11 +208,8 @@ impl FlinkJob {
             Err(error) => Stop::from_discovery(error),
         };
         if let Some(question) = &stop.question {
-            let ledger = weir_service::ledger::open(&self.ledger).await;
-            let ledger = ledger.map_err(ledger_failure)?;
-            let recorded =
-                questions::record(&*ledger, self.id(), question, (stop.code, &stop.message));
-            recorded.await.map_err(ledger_failure)?;
+            let ledger = weir_service::ledger::open(&self.ledger).await?;
+            questions::record(&*ledger, self.id(), question, (stop.code, &stop.message)).await?;
             stop.message += &question.instructions(self.id());
         }
         Err(not_possible(stop))

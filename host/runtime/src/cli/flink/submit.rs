@@ -19,7 +19,6 @@ use super::job::{FlinkJob, Properties, StoredPipeline};
 use super::{cannot_move, not_possible};
 use crate::cli::Failure;
 use crate::cli::access::{PipelineAccess, with_pipeline};
-use crate::cli::ledger::ledger_failure;
 use crate::cli::output::Output;
 use crate::error::{Exit, code};
 
@@ -129,9 +128,7 @@ async fn record_move_with(
         .is_some_and(has_new_folder);
     if !has_moved || has_new_positions || has_new_destination {
         // A pipeline that has never run may have no ledger yet.
-        weir_service::ledger::open(&job.ledger)
-            .await
-            .map_err(ledger_failure)?;
+        weir_service::ledger::open(&job.ledger).await?;
         access
             .with_lease(async |ledger, lease| record(ledger, lease, beginnings).await)
             .await?;

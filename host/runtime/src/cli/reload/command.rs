@@ -15,7 +15,7 @@ use weir_service::clock;
 
 use crate::cli::Failure;
 use crate::cli::args::ConfigArgs;
-use crate::cli::ledger::{ledger_failure, open_read_only};
+use crate::cli::ledger::open_read_only;
 use crate::cli::output::Output;
 use crate::cli::pause::{POLL_INTERVAL, living_host};
 use crate::cli::watch::has_changed_since;
@@ -83,7 +83,7 @@ pub(in crate::cli) async fn reload_if_changed(
 /// lease reports none, and must get no signal, which would end it.
 async fn active_host(reader: &dyn LedgerReader) -> Result<Option<(Holder, ReloadReport)>, Failure> {
     let before = living_host(reader).await?;
-    let stored = reader.host_status().await.map_err(ledger_failure)?;
+    let stored = reader.host_status().await?;
     let report = HostStatus::read(&stored.unwrap_or_default()).reload;
     let after = living_host(reader).await?;
     Ok(after

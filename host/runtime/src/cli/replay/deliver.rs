@@ -24,7 +24,7 @@ use weir_service::supervisor::{Outcome, RunOptions};
 
 use super::{Failure, incomplete, queues_of};
 use crate::cli::access::PipelineAccess;
-use crate::cli::ledger::{ledger_failure, open_read_only};
+use crate::cli::ledger::open_read_only;
 use crate::cli::run::no_signals;
 use crate::signals::{self, Hangups};
 
@@ -61,7 +61,7 @@ pub(in crate::cli) async fn drain_queues(
         // Any append, even an empty one, makes a running host retry a queue whose delivery has
         // failed.
         for queue in waiting().await? {
-            store.append(&queue, &[]).await.map_err(ledger_failure)?;
+            store.append(&queue, &[]).await?;
         }
         let mut polls = 0;
         let mut heartbeat = ObservedHeartbeat {
@@ -141,11 +141,7 @@ impl ObservedHeartbeat {
     /// periods. This command does not take over the lease, because it would not sweep the holder's
     /// pipelines.
     async fn check(&mut self, config: &Config) -> Result<(), Failure> {
-        let lease = open_read_only(&config.ledger)
-            .await?
-            .lease()
-            .await
-            .map_err(ledger_failure)?;
+        let lease = open_read_only(&config.ledger).await?.lease().await?;
         if lease != self.lease {
             *self = Self {
                 lease,
@@ -173,7 +169,7 @@ impl ObservedHeartbeat {
 /// stopped delivering it. Otherwise logs what the command is waiting for.
 async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
     let reader = open_read_only(&config.ledger).await?;
-    let pauses = reader.pauses().await.map_err(ledger_failure)?;
+    let pauses = reader.pauses().await?;
     if queues
         .iter()
         .any(|queue| pauses.contains_key(&queue.pipeline))
@@ -184,8 +180,7 @@ async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
     }
     let statuses = reader
         .host_status()
-        .await
-        .map_err(ledger_failure)?
+        .await?
         .map(|bytes| HostStatus::read(&bytes))
         .unwrap_or_default();
     for Queue { id, sink, .. } in queues {

@@ -13,7 +13,6 @@ use weir_service::units::counted;
 use super::letters::{StoredLetter, StoredRefusal};
 use super::reread::{Reread, RereadCheck};
 use super::{Failure, LettersArgs, ReplayRisk, queues_of};
-use crate::cli::ledger::ledger_failure;
 
 /// An open dead letter: one refusal of a record that is neither replayed nor discarded.
 pub(super) struct OpenLetter {
@@ -81,7 +80,7 @@ impl OpenLetters {
         filter: &LettersArgs,
         accepted: &[ReplayRisk],
     ) -> Result<Self, Failure> {
-        let mut book = store.book(&endpoints.id).await.map_err(ledger_failure)?;
+        let mut book = store.book(&endpoints.id).await?;
         let queues = queues_of(store, &endpoints.id).await?;
         let queue_of = |letter: &StoredLetter| {
             queues

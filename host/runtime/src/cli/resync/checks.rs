@@ -14,8 +14,6 @@ use weir_service::supervisor::RunError;
 
 use super::not_possible;
 use crate::cli::Failure;
-use crate::cli::ledger::ledger_failure;
-use crate::cli::offsets::source_failure;
 
 /// An old table that the operator must move aside.
 pub(super) struct TableMove {
@@ -67,12 +65,7 @@ pub(super) async fn tables_to_move(
             ),
         ));
     }
-    let inputs = config
-        .settings
-        .steps
-        .inputs(&endpoints.input())
-        .await
-        .map_err(source_failure)?;
+    let inputs = config.settings.steps.inputs(&endpoints.input()).await?;
     let mut moves = Vec::new();
     for (name, sink) in &config.sinks {
         let Some(sink) = endpoints.sink(name.clone(), sink, &inputs) else {
@@ -127,7 +120,7 @@ pub(in crate::cli) async fn shared_table(
         .keys()
         .filter(|other| **other != facts.pipeline)
     {
-        let theirs = reader.peek(other).await.map_err(ledger_failure)?;
+        let theirs = reader.peek(other).await?;
         let theirs = theirs.map(|facts| facts.manifest.sinks).unwrap_or_default();
         let mut own = facts
             .manifest

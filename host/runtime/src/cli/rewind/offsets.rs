@@ -22,9 +22,8 @@ use crate::cli::Failure;
 use crate::cli::access::PipelineAccess;
 use crate::cli::args::RewindArgs;
 use crate::cli::confirm::confirm;
-use crate::cli::ledger::ledger_failure;
 use crate::cli::load::load;
-use crate::cli::offsets::{KafkaPipeline, source_failure};
+use crate::cli::offsets::KafkaPipeline;
 use crate::cli::output::{Output, table};
 
 /// One value of `--to-offset`.
@@ -113,13 +112,15 @@ async fn move_partitions(
     }
     // Any other refusal also comes before the question.
     seek(facts, &Positions::new(), &BTreeMap::new()).map_err(|why| cannot(facts, &why))?;
-    let state = PipelineState::from_facts(facts).map_err(ledger_failure)?;
+    let state = PipelineState::from_facts(facts)?;
     let decided = state.positions();
-    let scan_state = ledger.scan_state(id).await.map_err(ledger_failure)?;
+    let scan_state = ledger.scan_state(id).await?;
     let stored = (&all_of_source(decided), scan_state.as_deref());
     let choices = choices(args);
-    let plan = kafka.source.plan_seek(kafka.folder, stored, &choices).await;
-    let plan = plan.map_err(source_failure)?;
+    let plan = kafka
+        .source
+        .plan_seek(kafka.folder, stored, &choices)
+        .await?;
     if plan.partitions.is_empty() {
         return Ok((facts.head.epoch, plan.partitions));
     }
