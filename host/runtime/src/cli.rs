@@ -173,11 +173,7 @@ async fn main(cli: Cli) -> Exit {
     let display = MultiProgress::new();
     let result = match telemetry::start(&logs, &display) {
         Ok(()) => copies::dispatch_for_each(cli.command, output, display).await,
-        Err(message) => Err(Failure::Coded {
-            code: code::USAGE_BAD_LOG,
-            message,
-            exit: Exit::Usage,
-        }),
+        Err(message) => Err(Failure::usage(code::USAGE_BAD_LOG, message)),
     };
     output.finish(result.unwrap_or_else(|failure| output.failure(&failure)))
 }
@@ -228,10 +224,8 @@ async fn dispatch(
         }
         Command::ManPages { folder } => clap_mangen::generate_to(Cli::command(), &folder)
             .map(|()| Exit::Done)
-            .map_err(|error| Failure::Coded {
-                code: code::INTERNAL,
-                message: format!("cannot write into {}: {error}", folder.display()),
-                exit: Exit::Internal,
+            .map_err(|error| {
+                Failure::internal(format!("cannot write into {}: {error}", folder.display()))
             }),
         Command::Completions { shell } => {
             let mut script = Vec::new();
@@ -258,6 +252,44 @@ enum Failure {
     },
 }
 
+impl Failure {
+    /// The command is valid, but cannot be carried out now.
+    fn not_possible(code: Code, message: String) -> Self {
+        Self::Coded {
+            code,
+            message,
+            exit: Exit::NotPossible,
+        }
+    }
+
+    /// The command line is wrong.
+    fn usage(code: Code, message: String) -> Self {
+        Self::Coded {
+            code,
+            message,
+            exit: Exit::Usage,
+        }
+    }
+
+    /// The configuration or a plugin is refused, without a report that points into the file.
+    fn config_refused(code: Code, message: String) -> Self {
+        Self::Coded {
+            code,
+            message,
+            exit: Exit::ConfigRefused,
+        }
+    }
+
+    /// Weir or its machine has failed.
+    fn internal(message: String) -> Self {
+        Self::Coded {
+            code: code::INTERNAL,
+            message,
+            exit: Exit::Internal,
+        }
+    }
+}
+
 impl From<RunError> for Failure {
     fn from(error: RunError) -> Self {
         Self::Coded {
@@ -282,11 +314,7 @@ impl From<ProtocolError> for Failure {
 
 impl From<SourceError> for Failure {
     fn from(error: SourceError) -> Self {
-        Failure::Coded {
-            code: error.code,
-            message: error.message,
-            exit: Exit::NotPossible,
-        }
+        Failure::not_possible(error.code, error.message)
     }
 }
 

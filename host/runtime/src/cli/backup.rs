@@ -163,9 +163,5 @@ fn warn_if_left(path: &Path, removed: io::Result<()>) {
 }
 
 fn not_made(message: String) -> Failure {
-    Failure::Coded {
-        code: code::BACKUP_NOT_MADE,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::BACKUP_NOT_MADE, message)
 }

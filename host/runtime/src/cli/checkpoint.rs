@@ -25,25 +25,17 @@ pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<E
         Some(address) => address,
         None => Draft::read(&args.config.config, &ProcessVariables)?
             .admin()?
-            .ok_or_else(|| Failure::Coded {
-                code: code::ADMIN_MISSING,
-                message: format!(
+            .ok_or_else(|| Failure::not_possible(code::ADMIN_MISSING, format!(
                     "{} has no `admin` option, so this command cannot reach the host; add `admin: \
                      127.0.0.1:8077` and restart the host",
                     args.config.config.display()
-                ),
-                exit: Exit::NotPossible,
-            })?,
+                )))?,
     };
     let path = admin::checkpoint_path(&args.pipeline);
     let timeout = args.timeout.into();
     let (status, body) = tokio::task::spawn_blocking(move || ask(address, &path, timeout))
         .await
-        .map_err(|error| Failure::Coded {
-            code: code::INTERNAL,
-            message: format!("the request failed: {error}"),
-            exit: Exit::Internal,
-        })??;
+        .map_err(|error| Failure::internal(format!("the request failed: {error}")))??;
     if status == 200
         && let Some(epoch) = body.get("epoch").and_then(Value::as_u64)
     {
@@ -108,9 +100,5 @@ fn unreachable(address: SocketAddr, why: &str) -> Failure {
         "no running host responds at {address}: {why}. Start `weir run` with this configuration, \
          or find the host with `weir status`"
     );
-    Failure::Coded {
-        code: code::ADMIN_UNREACHABLE,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::ADMIN_UNREACHABLE, message)
 }

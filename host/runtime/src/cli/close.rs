@@ -29,11 +29,7 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
             "pipeline {id} has no `window` step; if you have removed that step, put it back, run \
              `weir close`, and then remove it again"
         );
-        return Err(Failure::Coded {
-            code: code::USAGE_NO_WINDOW,
-            message,
-            exit: Exit::Usage,
-        });
+        return Err(Failure::usage(code::USAGE_NO_WINDOW, message));
     };
     window.close_only = true;
     let facts = async || history(open_read_only(&config.ledger).await?.as_ref(), id).await;

@@ -367,9 +367,8 @@ fn plugin_failure(sink: &SinkId, error: weir_records::PluginError) -> Failure {
 }
 
 fn not_possible(id: &PipelineId, why: &str) -> Failure {
-    Failure::Coded {
-        code: code::COMPARE_NOT_POSSIBLE,
-        message: format!("pipeline {id} cannot be compared with its source: {why}"),
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(
+        code::COMPARE_NOT_POSSIBLE,
+        format!("pipeline {id} cannot be compared with its source: {why}"),
+    )
 }

@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use super::Failure;
-use crate::error::{Exit, code};
+use crate::error::code;
 
 /// Succeeds if `yes` is set. Otherwise shows the consequences, and requires the user to type `yes`
 /// at a terminal.
@@ -18,11 +18,7 @@ pub(super) fn confirm(consequences: &str, yes: bool) -> Result<(), Failure> {
 /// Shows the consequences, and requires the user to type `yes`. Without a terminal, the error advises
 /// `flag` instead.
 pub(super) fn confirm_or(consequences: &str, flag: &str) -> Result<(), Failure> {
-    let refuse = |message: String| Failure::Coded {
-        code: code::USAGE_NOT_CONFIRMED,
-        message,
-        exit: Exit::Usage,
-    };
+    let refuse = |message: String| Failure::usage(code::USAGE_NOT_CONFIRMED, message);
     if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
         return Err(refuse(format!(
             "{consequences}\nNothing was changed. Pass {flag} to continue"

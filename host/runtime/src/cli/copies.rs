@@ -50,14 +50,12 @@ pub(super) async fn dispatch_for_each(
         }
     }
     let failed = exits.iter().find(|exit| **exit != Exit::Done);
-    failed
-        .or(exits.first())
-        .copied()
-        .ok_or_else(|| Failure::Coded {
-            code: code::USAGE_UNKNOWN_PIPELINE,
-            message: format!("the pattern {pattern} has no pipelines yet"),
-            exit: Exit::Usage,
-        })
+    failed.or(exits.first()).copied().ok_or_else(|| {
+        Failure::usage(
+            code::USAGE_UNKNOWN_PIPELINE,
+            format!("the pattern {pattern} has no pipelines yet"),
+        )
+    })
 }
 
 /// The copies of `pattern` that the ledger knows. A pipeline of another configuration file can have

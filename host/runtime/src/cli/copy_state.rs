@@ -149,9 +149,5 @@ async fn copy(from: &dyn StateStore, to: &dyn StateStore) -> io::Result<(u64, Ve
 }
 
 fn not_copied(message: String) -> Failure {
-    Failure::Coded {
-        code: code::STATE_NOT_COPIED,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::STATE_NOT_COPIED, message)
 }

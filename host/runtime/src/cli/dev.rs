@@ -142,11 +142,7 @@ impl DevSession<'_> {
         let status = self.child.run(shell).await?;
         if !status.success() {
             let message = format!("the build failed ({status}); its messages are above");
-            return Err(Failure::Coded {
-                code: code::DEV_BUILD_FAILED,
-                message,
-                exit: Exit::NotPossible,
-            });
+            return Err(Failure::not_possible(code::DEV_BUILD_FAILED, message));
         }
         self.output.tell(&format!(
             "dev: built in {:.1} s",
@@ -174,9 +170,5 @@ impl DevSession<'_> {
 }
 
 fn not_possible(message: String) -> Failure {
-    Failure::Coded {
-        code: code::DEV_NOT_POSSIBLE,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::DEV_NOT_POSSIBLE, message)
 }

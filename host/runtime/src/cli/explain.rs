@@ -44,11 +44,7 @@ pub(super) fn explain(asked: Option<&str>, output: Output) -> Result<Exit, Failu
             None => "`weir explain` lists all codes".to_owned(),
         };
         let message = format!("there is no error code `{asked}`\n  help: {help}");
-        return Err(Failure::Coded {
-            code: code::USAGE_UNKNOWN_CODE,
-            message,
-            exit: Exit::Usage,
-        });
+        return Err(Failure::usage(code::USAGE_UNKNOWN_CODE, message));
     };
     let page = pages::page(code);
     output.data(&if output.json {

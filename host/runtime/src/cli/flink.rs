@@ -26,17 +26,9 @@ pub(super) async fn flink(command: FlinkCommand, output: Output) -> Result<Exit,
 }
 
 fn cannot_move(message: String) -> Failure {
-    Failure::Coded {
-        code: MOVE_NOT_POSSIBLE,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(MOVE_NOT_POSSIBLE, message)
 }
 
 fn not_possible(stop: Stop) -> Failure {
-    Failure::Coded {
-        code: stop.code,
-        message: stop.message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(stop.code, stop.message)
 }

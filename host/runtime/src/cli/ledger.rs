@@ -97,11 +97,7 @@ pub(super) fn unknown_pipeline<'a>(
         None => format!("it has {}", weir_config::list(known)),
     };
     let message = format!("{place} has no pipeline `{pipeline}`; {help}");
-    Failure::Coded {
-        code: code::USAGE_UNKNOWN_PIPELINE,
-        message,
-        exit: Exit::Usage,
-    }
+    Failure::usage(code::USAGE_UNKNOWN_PIPELINE, message)
 }
 
 /// Converts an error of the ledger into the failure of a command.

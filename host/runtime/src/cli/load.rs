@@ -16,7 +16,6 @@ use super::args::{DEFAULT_CONFIG, EngineArgs};
 use super::ledger::unknown_pipeline;
 use super::topics::{Discovery, routed_tables, with_new_copies};
 use crate::built_in;
-use crate::error::Exit;
 
 /// Reads and checks a configuration, and loads the plugins that it names. Patterns and routes get
 /// the pipelines and the tables that the ledger knows.
@@ -73,11 +72,10 @@ pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure
                  renamed the configuration file, add `ledger: sqlite://weir.db` to keep its \
                  progress"
             );
-            return Err(Failure::Coded {
-                code: crate::error::code::CONFIG_BAD_VALUE,
+            return Err(Failure::config_refused(
+                crate::error::code::CONFIG_BAD_VALUE,
                 message,
-                exit: Exit::ConfigRefused,
-            });
+            ));
         }
     }
     Ok(())
@@ -331,11 +329,7 @@ pub(super) fn start_engine(args: &EngineArgs) -> Result<Engine, Failure> {
 /// Converts an error of the engine or of a plugin into the failure of a command, with its remedy.
 pub(super) fn refused(error: &EngineError) -> Failure {
     let message = format!("{error}\n  help: {}", error.code().remedy);
-    Failure::Coded {
-        code: error.code(),
-        message,
-        exit: Exit::ConfigRefused,
-    }
+    Failure::config_refused(error.code(), message)
 }
 
 /// The names of the `.wasm` files in a folder, without that extension.

@@ -62,10 +62,11 @@ impl MigrationArgs {
 
     /// Applies the flags to a pipeline's history.
     fn apply(&self, history: &mut SchemaHistory) -> Result<(), Failure> {
-        let refuse = |why: String| Failure::Coded {
-            code: code::MIGRATION_ANSWER,
-            message: format!("pipeline {}: {why}", self.pause.pipeline),
-            exit: Exit::NotPossible,
+        let refuse = |why: String| {
+            Failure::not_possible(
+                code::MIGRATION_ANSWER,
+                format!("pipeline {}: {why}", self.pause.pipeline),
+            )
         };
         let stopped = history.stop().map(|(table, _)| table.to_owned());
         let history = match &self.table {

@@ -46,11 +46,7 @@ fn create(
     pattern: Pattern,
     output: Output,
 ) -> Result<(), Failure> {
-    let not_written = |message| Failure::Coded {
-        code: code::NEW_NOT_WRITTEN,
-        message,
-        exit: Exit::NotPossible,
-    };
+    let not_written = |message| Failure::not_possible(code::NEW_NOT_WRITTEN, message);
     let name = sink_name(folder)?;
     let mut files = ProjectFiles::template(language, pattern, &name).map_err(not_written)?;
     let in_the_way: Vec<&str> = files
@@ -121,11 +117,7 @@ fn sink_name(folder: &Path) -> Result<String, Failure> {
         "`{}` is not a valid name for a sink. {rule}",
         weir_records::text::clean_line(&name, 200)
     );
-    Err(Failure::Coded {
-        code: code::USAGE_BAD_NAME,
-        message,
-        exit: Exit::Usage,
-    })
+    Err(Failure::usage(code::USAGE_BAD_NAME, message))
 }
 
 /// Quotes a path, if necessary, so that a shell reads it as one word.

@@ -48,14 +48,13 @@ impl<'a> KafkaPipeline<'a> {
             ));
         };
         let SourceConfig::Kafka(source) = &pipeline.source else {
-            return Err(Failure::Coded {
-                code: code::USAGE_NOT_KAFKA,
-                message: format!(
+            return Err(Failure::usage(
+                code::USAGE_NOT_KAFKA,
+                format!(
                     "pipeline {id} does not read from Kafka, so it has no offsets. `weir epochs \
                      {id}` lists its checkpoints, and `weir rewind {id} --to EPOCH` returns to one"
                 ),
-                exit: Exit::Usage,
-            });
+            ));
         };
         Ok(Self {
             pipeline,

@@ -266,12 +266,11 @@ async fn last_error(reader: &dyn LedgerReader, id: &PipelineId) -> Result<String
 
 fn incomplete(id: &PipelineId, pending: &[String], error: &str) -> Failure {
     let lines = String::from_iter(pending.iter().map(|line| format!("\n  - {line}")));
-    Failure::Coded {
-        code: PAUSE_INCOMPLETE,
-        message: format!(
+    Failure::not_possible(
+        PAUSE_INCOMPLETE,
+        format!(
             "pipeline {id} reads nothing now, but its pause is not complete{error}\n  These are \
              pending:{lines}\n  Fix the cause, and run `weir pause {id}` again"
         ),
-        exit: Exit::NotPossible,
-    }
+    )
 }

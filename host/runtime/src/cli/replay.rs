@@ -414,9 +414,5 @@ fn report(
 
 /// The error for a replay that could not begin, or could not deliver every dead letter.
 fn incomplete(message: impl ToString) -> Failure {
-    Failure::Coded {
-        code: code::REPLAY_INCOMPLETE,
-        message: message.to_string(),
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::REPLAY_INCOMPLETE, message.to_string())
 }

@@ -119,14 +119,13 @@ pub(super) fn left_out_table(asked: &AskedQuestion) -> Option<&str> {
 
 /// The error for a removed command, whose work is now the `choice` of a question.
 pub(super) fn replaces(choice: &str) -> Failure {
-    Failure::Coded {
-        code: code::USAGE_REMOVED_COMMAND,
-        message: format!(
+    Failure::usage(
+        code::USAGE_REMOVED_COMMAND,
+        format!(
             "this command was removed. Run `weir resolve PIPELINE` to list the open questions, and \
              answer with `--as {choice}`"
         ),
-        exit: Exit::Usage,
-    }
+    )
 }
 
 /// One answer that is about to be recorded.
@@ -283,11 +282,7 @@ fn is_part_key(text: &str) -> bool {
 }
 
 fn not_open(message: String) -> Failure {
-    Failure::Coded {
-        code: code::QUESTION_NOT_OPEN,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::QUESTION_NOT_OPEN, message)
 }
 
 /// The error for a `label` that names no pending transaction. The message says why, and lists the
@@ -323,9 +318,8 @@ fn not_pending(facts: &PipelineFacts, label: &str) -> Result<Failure, Failure> {
     } else {
         format!("the transactions with a pending commit are:{pending}")
     };
-    Ok(Failure::Coded {
-        code: code::TRANSACTION_NOT_OPEN,
-        message: format!("cannot resolve transaction {label}: {why}; {help}"),
-        exit: Exit::NotPossible,
-    })
+    Ok(Failure::not_possible(
+        code::TRANSACTION_NOT_OPEN,
+        format!("cannot resolve transaction {label}: {why}; {help}"),
+    ))
 }

@@ -174,16 +174,15 @@ fn require_moved(args: &ResyncArgs, statements: &[checks::TableMove]) -> Result<
             it.sink, it.statement
         )
     });
-    Err(Failure::Coded {
-        code: code::RESYNC_TABLE_EXISTS,
-        message: format!(
+    Err(Failure::not_possible(
+        code::RESYNC_TABLE_EXISTS,
+        format!(
             "pipeline {id} is paused now, and nothing else has changed. Weir drops no table, so \
              move the old one aside, and then run `weir resync {id}{}` again:{}",
             String::from_iter(flags),
             String::from_iter(lines)
         ),
-        exit: Exit::NotPossible,
-    })
+    ))
 }
 
 /// Asks for confirmation, and moves each partition to its end.
@@ -234,9 +233,8 @@ async fn skip_older_events(
 }
 
 fn not_possible(id: &PipelineId, why: &str) -> Failure {
-    Failure::Coded {
-        code: code::RESYNC_NOT_POSSIBLE,
-        message: format!("pipeline {id} cannot be loaded again from a snapshot: {why}"),
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(
+        code::RESYNC_NOT_POSSIBLE,
+        format!("pipeline {id} cannot be loaded again from a snapshot: {why}"),
+    )
 }

@@ -242,11 +242,7 @@ fn cannot(facts: &PipelineFacts, why: &CannotRewind) -> Failure {
 }
 
 pub(super) fn not_possible(message: String) -> Failure {
-    Failure::Coded {
-        code: code::REWIND_NOT_POSSIBLE,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::REWIND_NOT_POSSIBLE, message)
 }
 
 /// Formats a set of epochs as ranges, such as `0, 7 to 12`.

@@ -25,7 +25,7 @@ use super::refused_plugins::commit_other_sinks;
 use super::reload::Reloader;
 use super::topics::Discovery;
 use super::watch::ConfigWatcher;
-use crate::error::{Exit, code};
+use crate::error::Exit;
 use crate::signals::{self, Hangups};
 
 /// Runs the pipelines and reports their progress.
@@ -171,11 +171,7 @@ pub(super) fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
 
 /// The failure for signal handlers that cannot be installed.
 pub(super) fn no_signals(error: io::Error) -> Failure {
-    Failure::Coded {
-        code: code::INTERNAL,
-        message: format!("Weir cannot listen for signals: {error}"),
-        exit: Exit::Internal,
-    }
+    Failure::internal(format!("Weir cannot listen for signals: {error}"))
 }
 
 /// The exit code for the outcome of a run.

@@ -26,7 +26,7 @@ use super::epochs::dead_letters;
 use super::ledger::{history, open_read_only, unknown_pipeline, window_state};
 use super::output::{Output, table};
 use super::resolve::{describe, left_out_table};
-use crate::error::{Exit, code};
+use crate::error::Exit;
 
 /// A pattern with more copies is summed up in one line.
 const COPIES_LISTED: usize = 10;
@@ -53,11 +53,8 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     open.retain(|_, questions| !questions.is_empty());
     let mut pipelines = pipelines(reader.as_ref(), is_wanted, &draft).await?;
     let holder = reader.holder().await?;
-    let here = Holder::this_process().map_err(|error| Failure::Coded {
-        code: code::INTERNAL,
-        message: format!("cannot identify this process: {error}"),
-        exit: Exit::Internal,
-    })?;
+    let here = Holder::this_process()
+        .map_err(|error| Failure::internal(format!("cannot identify this process: {error}")))?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
     let mut host_status = match reader.host_status().await? {
         Some(bytes) if !gone => HostStatus::read(&bytes),

@@ -187,11 +187,7 @@ fn chosen<C>(
         let help = "the cases for steps begin with `a-step-`, and most for deferred sinks with \
                     `a-sender-`; the others are for sinks";
         let message = format!("there is no case `{other}` for a {kind}\n  help: {help}");
-        return Err(Failure::Coded {
-            code: code::USAGE_UNKNOWN_CASE,
-            message,
-            exit: Exit::Usage,
-        });
+        return Err(Failure::usage(code::USAGE_UNKNOWN_CASE, message));
     }
     cases.retain(|case| only.is_empty() || only.contains(name(case)));
     Ok(cases)
@@ -214,11 +210,7 @@ fn refuse_unknown(only: &[String]) -> Result<(), Failure> {
                 near => format!("did you mean {}?", list(near.iter().copied())),
             };
             let message = format!("there is no case `{name}`\n  help: {help}");
-            return Err(Failure::Coded {
-                code: code::USAGE_UNKNOWN_CASE,
-                message,
-                exit: Exit::Usage,
-            });
+            return Err(Failure::usage(code::USAGE_UNKNOWN_CASE, message));
         }
     }
     Ok(())

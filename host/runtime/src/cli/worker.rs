@@ -34,11 +34,9 @@ const LOCK_EVERY: Duration = Duration::from_millis(20);
 pub(super) async fn worker(engine: EngineArgs) -> Result<Exit, Failure> {
     serve(&engine).await.or_else(|error| match error.kind() {
         io::ErrorKind::BrokenPipe => Ok(Exit::Done),
-        _ => Err(Failure::Coded {
-            code: code::INTERNAL,
-            message: format!("cannot use stdin and stdout: {error}"),
-            exit: Exit::Internal,
-        }),
+        _ => Err(Failure::internal(format!(
+            "cannot use stdin and stdout: {error}"
+        ))),
     })
 }
 

@@ -29,7 +29,7 @@ use crate::cli::pause::{end_pause, is_paused};
 use crate::cli::replay::deliver::{RECORDS_KEPT, drain_queues};
 use crate::cli::rewind::{not_done, reposition};
 use crate::cli::run::no_signals;
-use crate::error::{Exit, code};
+use crate::error::code;
 use crate::signals::{self, Hangups};
 
 /// What a fix has done to one copy. The field names are keys of the JSON output.
@@ -266,9 +266,5 @@ fn not_fixed(comparer: &Comparer<'_>, sink: &SinkId, why: &str) -> Failure {
 }
 
 fn failure(message: String) -> Failure {
-    Failure::Coded {
-        code: code::FIX_NOT_POSSIBLE,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::FIX_NOT_POSSIBLE, message)
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use tokio::process::Command;
-use weir_protocol::{Code, PipelineId};
+use weir_protocol::PipelineId;
 use weir_sources::kafka::Reached;
 
 use super::args::FlinkArgs;
@@ -16,7 +16,7 @@ use super::cannot_move;
 use super::job::Properties;
 use crate::cli::Failure;
 use crate::cli::load::packaged_folder;
-use crate::error::{Exit, code};
+use crate::error::code;
 
 const JAR: &str = "weir-flink.jar";
 const MAIN_CLASS: &str = "weir.flink.job.PipelineJob";
@@ -219,13 +219,10 @@ impl FlinkClient {
 impl DescriptionFile {
     fn write(properties: &Properties) -> Result<Self, Failure> {
         Self::create(properties).map_err(|error| {
-            coded(
-                code::INTERNAL,
-                format!(
-                    "cannot write into {}: {error}",
-                    std::env::temp_dir().display()
-                ),
-            )
+            Failure::internal(format!(
+                "cannot write into {}: {error}",
+                std::env::temp_dir().display()
+            ))
         })
     }
 
@@ -325,21 +322,9 @@ fn error_excerpt(printed: &str) -> String {
 }
 
 fn missing(message: &str) -> Failure {
-    coded(code::FLINK_MISSING, message.to_owned())
+    Failure::not_possible(code::FLINK_MISSING, message.to_owned())
 }
 
 pub(super) fn refused(message: String) -> Failure {
-    coded(code::FLINK_REFUSED, message)
-}
-
-fn coded(code: Code, message: String) -> Failure {
-    Failure::Coded {
-        code,
-        message,
-        exit: if code == code::INTERNAL {
-            Exit::Internal
-        } else {
-            Exit::NotPossible
-        },
-    }
+    Failure::not_possible(code::FLINK_REFUSED, message)
 }

@@ -24,7 +24,7 @@ use super::not_possible;
 use crate::cli::Failure;
 use crate::cli::ledger::unknown_pipeline;
 use crate::cli::load::{LoadedConfig, load_draft, plugin_file};
-use crate::error::{Exit, code};
+use crate::error::code;
 
 /// Java properties, such as Flink's settings or a job's description.
 pub(super) type Properties = BTreeMap<String, String>;
@@ -226,11 +226,7 @@ impl FlinkJob {
             "sink {sink} stores records under their ids, but {why}. Use a transactional sink, or \
              keep running the pipeline with `weir run`"
         );
-        Err(Failure::Coded {
-            code: code::CONFIG_NOT_ON_FLINK,
-            message,
-            exit: Exit::ConfigRefused,
-        })
+        Err(Failure::config_refused(code::CONFIG_NOT_ON_FLINK, message))
     }
 
     fn first_sink(&self, wanted: Guarantee) -> Option<SinkId> {
@@ -434,11 +430,7 @@ fn choose(draft: &Draft, file: &Path, id: Option<&PipelineId>) -> Result<Pipelin
                 "{file} has the pipelines {}; choose one with `--pipeline`",
                 list(names.iter().map(String::as_str))
             );
-            Err(Failure::Coded {
-                code: code::USAGE_UNKNOWN_PIPELINE,
-                message,
-                exit: Exit::Usage,
-            })
+            Err(Failure::usage(code::USAGE_UNKNOWN_PIPELINE, message))
         }
     }
 }

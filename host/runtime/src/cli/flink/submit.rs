@@ -261,11 +261,7 @@ fn check_secrets(job: &FlinkJob, args: &SubmitArgs) -> Result<(), Failure> {
         (true, _) => {}
         (false, None) => tracing::warn!("{message}"),
         (false, Some(_)) => {
-            return Err(Failure::Coded {
-                code: code::CONFIG_NOT_ON_FLINK,
-                message,
-                exit: Exit::ConfigRefused,
-            });
+            return Err(Failure::config_refused(code::CONFIG_NOT_ON_FLINK, message));
         }
     }
     Ok(())

@@ -13,7 +13,7 @@ use super::receipt::{self, Receipt};
 use crate::cli::Failure;
 use crate::cli::args::Language;
 use crate::cli::output::Output;
-use crate::error::{Exit, code};
+use crate::error::code;
 
 /// The temporary folder into which the new SDK is written.
 const NEW_FOLDER: &str = ".weir-sdk-new";
@@ -27,11 +27,8 @@ pub(super) fn update(
     output: Output,
 ) -> Result<(), Failure> {
     let updated = replace(project, asked);
-    let (language, before) = updated.map_err(|message| Failure::Coded {
-        code: code::NEW_NOT_UPDATED,
-        message,
-        exit: Exit::NotPossible,
-    })?;
+    let (language, before) =
+        updated.map_err(|message| Failure::not_possible(code::NEW_NOT_UPDATED, message))?;
     let sdk = project.join(SDK_FOLDER);
     let language = name_of(&language);
     let version = env!("CARGO_PKG_VERSION");

@@ -8,7 +8,7 @@ use clap::Args;
 use serde_json::json;
 use weir_config::pin;
 use weir_engine::{AnyPlugin, EngineError};
-use weir_protocol::{Code, Hash};
+use weir_protocol::Hash;
 use weir_records::codes;
 
 use super::{PluginSummary, needs};
@@ -71,8 +71,7 @@ pub(super) async fn add(
         None => plugin_folder(&args.config.config)?.0,
     };
     if args.name.as_ref().is_some_and(|name| name.contains('/')) {
-        return Err(refusal(
-            code::PLUGIN_NOT_ADDED,
+        return Err(not_added(
             "`--name` does not accept a path; specify the folder with `--folder`".to_owned(),
         ));
     }
@@ -90,7 +89,7 @@ pub(super) async fn add(
         } else {
             "is a step plugin, not a sink; to install it, add `--step`"
         };
-        return Err(refusal(code::PLUGIN_NOT_ADDED, format!("{name} {problem}")));
+        return Err(not_added(format!("{name} {problem}")));
     }
     let file = folder.join(format!("{name}.wasm"));
     if !fs::read(&file).is_ok_and(|installed| installed == bytes) {
@@ -101,14 +100,10 @@ pub(super) async fn add(
                 "this plugin would replace {other}. Allow that with `--replace`, or choose \
                  another `--name`"
             );
-            return Err(refusal(code::PLUGIN_NOT_ADDED, message));
+            return Err(not_added(message));
         }
-        install(&folder, &file, &bytes).map_err(|error| {
-            refusal(
-                code::PLUGIN_NOT_ADDED,
-                format!("cannot write {}: {error}", file.display()),
-            )
-        })?;
+        install(&folder, &file, &bytes)
+            .map_err(|error| not_added(format!("cannot write {}: {error}", file.display())))?;
     }
     if output.json {
         output.data(
@@ -185,16 +180,13 @@ async fn download(args: &AddArgs) -> Result<Vec<u8>, Failure> {
     let fetched = tokio::task::spawn_blocking(move || fetch(&source, &options))
         .await
         .unwrap_or_else(|error| Err(error.to_string()));
-    let bytes = fetched.map_err(|message| Failure::Coded {
-        code: code::PLUGIN_NOT_FETCHED,
-        message,
-        exit: Exit::NotPossible,
-    })?;
+    let bytes =
+        fetched.map_err(|message| Failure::not_possible(code::PLUGIN_NOT_FETCHED, message))?;
     match (args.sha256, Hash::of(&bytes)) {
         (Some(wanted), found) if wanted != found => {
             let advice = "Check the version, and that you have the digest of the .wasm file and \
                           not that of a registry's manifest";
-            Err(refusal(
+            Err(Failure::config_refused(
                 code::PLUGIN_DIGEST,
                 format!("the file has the SHA-256 {found}, and not {wanted}. {advice}"),
             ))
@@ -234,10 +226,6 @@ fn install(folder: &Path, file: &Path, bytes: &[u8]) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-fn refusal(code: Code, message: String) -> Failure {
-    Failure::Coded {
-        code,
-        message,
-        exit: Exit::ConfigRefused,
-    }
+fn not_added(message: String) -> Failure {
+    Failure::config_refused(code::PLUGIN_NOT_ADDED, message)
 }

@@ -121,11 +121,10 @@ async fn request(reader: &dyn LedgerReader, host: &Holder) -> Result<ReloadRepor
             _ if report.read_ms < asked_ms => clock::sleep(POLL_INTERVAL).await,
             None => return Ok(report),
             Some(reason) => {
-                return Err(Failure::Coded {
-                    code: code::RELOAD_REFUSED,
-                    message: format!("the host keeps its old configuration: {reason}"),
-                    exit: Exit::ConfigRefused,
-                });
+                return Err(Failure::config_refused(
+                    code::RELOAD_REFUSED,
+                    format!("the host keeps its old configuration: {reason}"),
+                ));
             }
         }
     }
@@ -156,9 +155,5 @@ fn tell(report: &ReloadReport, output: Output) {
 }
 
 fn not_made(message: String) -> Failure {
-    Failure::Coded {
-        code: code::RELOAD_NOT_MADE,
-        message,
-        exit: Exit::NotPossible,
-    }
+    Failure::not_possible(code::RELOAD_NOT_MADE, message)
 }
