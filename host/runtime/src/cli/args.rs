@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args, Parser, Subcommand};
 use serde::{Deserialize, Serialize};
+use weir_config::{Draft, LedgerConfig, ProcessVariables, Report};
 use weir_engine::{Compiler, Natives};
 use weir_protocol::PipelineId;
 
@@ -229,6 +230,18 @@ pub(super) struct ConfigArgs {
     /// The configuration file
     #[arg(long, short, value_name = "FILE", default_value = DEFAULT_CONFIG)]
     pub(super) config: PathBuf,
+}
+
+impl ConfigArgs {
+    /// Reads the configuration, without checking it.
+    pub(super) fn draft(&self) -> Result<Draft, Report> {
+        Draft::read(&self.config, &ProcessVariables)
+    }
+
+    /// Reads only the ledger's location, so that errors elsewhere in the file stop no command.
+    pub(super) fn ledger(&self) -> Result<LedgerConfig, Report> {
+        self.draft()?.ledger()
+    }
 }
 
 #[derive(Clone, Debug, Args)]

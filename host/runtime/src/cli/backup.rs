@@ -7,7 +7,7 @@ use std::io::{self, BufWriter};
 use std::path::Path;
 
 use serde_json::json;
-use weir_config::{Draft, LedgerConfig, ProcessVariables, state_folder_beside};
+use weir_config::{Draft, LedgerConfig, state_folder_beside};
 use weir_ledger::{BackupError, PipelineSummary, PostgresLedger, PostgresReader, SqliteLedger};
 use weir_pipeline::deferred::is_deferred;
 use weir_protocol::PipelineFacts;
@@ -25,7 +25,7 @@ use state::StateCopyError;
 const ATTEMPTS: u32 = 10;
 
 pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Failure> {
-    let draft = Draft::read(&args.config.config, &ProcessVariables)?;
+    let draft = args.config.draft()?;
     let config = draft.clone().ledger()?;
     let (copied, state_files) = copy(&draft, &config, &args.file).await?;
     let has_spools = copied

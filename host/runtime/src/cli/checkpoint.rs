@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use weir_config::{Draft, ProcessVariables};
 use weir_service::admin;
 
 use super::Failure;
@@ -23,13 +22,16 @@ const MAX_ANSWER_BYTES: u64 = 64 * 1024;
 pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<Exit, Failure> {
     let address = match args.admin {
         Some(address) => address,
-        None => Draft::read(&args.config.config, &ProcessVariables)?
-            .admin()?
-            .ok_or_else(|| Failure::not_possible(code::ADMIN_MISSING, format!(
+        None => args.config.draft()?.admin()?.ok_or_else(|| {
+            Failure::not_possible(
+                code::ADMIN_MISSING,
+                format!(
                     "{} has no `admin` option, so this command cannot reach the host; add `admin: \
                      127.0.0.1:8077` and restart the host",
                     args.config.config.display()
-                )))?,
+                ),
+            )
+        })?,
     };
     let path = admin::checkpoint_path(&args.pipeline);
     let timeout = args.timeout.into();

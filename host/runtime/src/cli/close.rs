@@ -9,7 +9,7 @@ use weir_steps::window::format_time;
 
 use super::access::{PipelineAccess, with_pipeline};
 use super::args::CloseArgs;
-use super::ledger::{history, open_read_only, window_state};
+use super::ledger::{read_history, window_state};
 use super::load::{load, selected};
 use super::one_shot::{OneShotRun, run_together};
 use super::output::Output;
@@ -32,7 +32,7 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
         return Err(Failure::usage(code::USAGE_NO_WINDOW, message));
     };
     window.close_only = true;
-    let facts = async || history(open_read_only(&config.ledger).await?.as_ref(), id).await;
+    let facts = async || read_history(&config.ledger, id).await;
     let run = async |access: &PipelineAccess| {
         let before = facts().await?;
         let run = run_together(access, &config, &plugins, vec![id.clone()], None).await?;

@@ -95,7 +95,7 @@ impl InferredColumns {
         let mut source_schema = None;
         let mut records = 0;
         let mut undecodable = 0;
-        let is_for_types = pipeline.sinks.values().any(creates_table);
+        let is_for_types = pipeline.sinks.values().any(SinkConfig::creates_table);
         let reading = Reading {
             keeps_local_times: is_for_types,
             ..Reading::default()
@@ -252,13 +252,6 @@ fn scalar(text: &str) -> String {
     } else {
         Value::from(text).to_string()
     }
-}
-
-/// Whether the sink's config has `create: true`.
-fn creates_table(sink: &SinkConfig) -> bool {
-    sink.config_json
-        .parse::<Value>()
-        .is_ok_and(|config| config.get("create") == Some(&true.into()))
 }
 
 /// Takes the types of decimals and times from the records' schema, because their values look like

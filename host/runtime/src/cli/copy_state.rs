@@ -8,8 +8,8 @@ use std::io;
 use std::path::Path;
 
 use serde_json::json;
+use weir_config::LedgerConfig;
 use weir_config::StateLocation;
-use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_pipeline::window::{FileName, StateStore, is_whole, needed_files};
 use weir_protocol::PipelineState;
 use weir_service::state_store::StateStores;
@@ -22,7 +22,7 @@ use super::output::Output;
 use crate::error::{Exit, code};
 
 pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Exit, Failure> {
-    let draft = Draft::read(&args.config.config, &ProcessVariables)?;
+    let draft = args.config.draft()?;
     let id = &args.pipeline;
     let config = draft.clone().ledger()?;
     let names = draft.pipeline_names();

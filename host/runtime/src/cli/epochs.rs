@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use weir_config::{Draft, ProcessVariables};
 use weir_ledger::Times;
 use weir_protocol::window::StateChange;
 use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, Replacement, Verdict};
@@ -18,8 +17,7 @@ use crate::error::Exit;
 
 /// Shows a pipeline's decisions.
 pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Failure> {
-    let reader =
-        open_read_only(&Draft::read(&args.config.config, &ProcessVariables)?.ledger()?).await?;
+    let reader = open_read_only(&args.config.ledger()?).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
     let times = reader.times(&args.pipeline).await?;
     let shown = facts.decisions.len().saturating_sub(args.last);

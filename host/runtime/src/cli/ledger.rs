@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use weir_config::LedgerConfig;
 use weir_ledger::{Ledger, LedgerError, LedgerReader};
+use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::queue;
 use weir_pipeline::stop::Stop;
 use weir_protocol::window::WindowState;
@@ -54,6 +55,14 @@ pub(super) async fn history(
     ))
 }
 
+/// Like [`history`], with a reader of its own.
+pub(super) async fn read_history(
+    config: &LedgerConfig,
+    pipeline: &PipelineId,
+) -> Result<PipelineFacts, Failure> {
+    history(&*open_read_only(config).await?, pipeline).await
+}
+
 /// Reads the facts of the pipeline `id`, followed by those of the queue pipelines that
 /// `weir replay` has created for it.
 pub(super) async fn with_queues(
@@ -75,6 +84,13 @@ pub(super) async fn with_queues(
         }
     }
     Ok(all)
+}
+
+/// What the holder of the lease has reported last. It is empty if there is no report.
+pub(super) async fn host_status(reader: &dyn LedgerReader) -> Result<HostStatus, Failure> {
+    Ok(HostStatus::read(
+        &reader.host_status().await?.unwrap_or_default(),
+    ))
 }
 
 /// The window state of the pipeline's newest decision, or an empty state if it has none.

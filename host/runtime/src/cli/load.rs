@@ -14,7 +14,7 @@ use weir_records::codes;
 use super::Failure;
 use super::args::{DEFAULT_CONFIG, EngineArgs};
 use super::ledger::unknown_pipeline;
-use super::topics::{Discovery, routed_tables, with_new_copies};
+use super::topics::{Discovery, routed_tables};
 use crate::built_in;
 
 /// Reads and checks a configuration, and loads the plugins that it names. Patterns and routes get
@@ -91,13 +91,6 @@ pub(super) struct LoadedConfig {
     pub(super) digests: BTreeMap<String, Hash>,
     /// The file's contents and its plugins, with which a host can read only the secrets again.
     pub(super) origin: (Arc<Draft>, Arc<LoadedPlugins>),
-}
-
-impl LoadedConfig {
-    /// Adds the pipelines that the patterns of `each` make.
-    pub(super) async fn with_copies(self, discovery: Discovery) -> Result<Self, Failure> {
-        with_new_copies(self, discovery).await
-    }
 }
 
 /// Checks a configuration that was already read, and loads its plugins. Unlike [`load`], it does

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use serde_json::json;
-use weir_config::{Draft, LedgerConfig, ProcessVariables};
+use weir_config::LedgerConfig;
 use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::schema_history::SchemaHistory;
@@ -102,7 +102,7 @@ impl MigrationArgs {
 
 pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pause.pipeline;
-    let config = Draft::read(&args.pause.config.config, &ProcessVariables)?.ledger()?;
+    let config = args.pause.config.ledger()?;
     let reader = open_read_only(&config).await?;
     history(&*reader, id).await?;
     let mut schemas = SchemaHistory::read(&*reader, id).await?;

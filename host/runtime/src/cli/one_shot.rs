@@ -10,7 +10,7 @@ use weir_config::Config;
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::Progress;
-use weir_pipeline::shutdown;
+use weir_pipeline::shutdown::{self, Stopper};
 use weir_protocol::PipelineId;
 use weir_service::endpoints::{Plugins, pipelines};
 use weir_service::supervisor::{Outcome, RunOptions};
@@ -73,8 +73,6 @@ pub(super) async fn run_together(
         newer_configuration: Default::default(),
     };
     let (stopper, shutdown) = shutdown::channel();
-    let ignored_reload = Notify::new();
-    let hangups = Hangups::listen().map_err(no_signals)?;
     let give_up = async {
         if let Some(patience) = patience {
             weir_service::clock::sleep(patience).await;
@@ -86,9 +84,7 @@ pub(super) async fn run_together(
     // opens.
     let outcome = tokio::select! {
         biased;
-        error = signals::handle(hangups, &stopper, &ignored_reload) => {
-            return Err(no_signals(error));
-        }
+        failure = stop_on_signal(&stopper) => return Err(failure),
         outcome = access.run(config, options, shutdown.clone()) => outcome?,
         never = give_up => match never {},
     };
@@ -97,5 +93,14 @@ pub(super) async fn run_together(
         outcome,
         progress,
         was_interrupted: shutdown.asked(),
+    })
+}
+
+/// Passes stop signals on to `stopper`, and ignores requests for a reload. Returns only if the
+/// process cannot listen for signals.
+pub(super) async fn stop_on_signal(stopper: &Stopper) -> Failure {
+    no_signals(match Hangups::listen() {
+        Ok(hangups) => signals::handle(hangups, stopper, &Notify::new()).await,
+        Err(error) => error,
     })
 }

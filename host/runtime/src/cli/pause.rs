@@ -6,10 +6,9 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 use tokio::time::Instant;
-use weir_config::{Draft, LedgerConfig, ProcessVariables};
+use weir_config::{Draft, LedgerConfig};
 use weir_ledger::{Holder, LedgerReader, Times};
 use weir_pipeline::codes::PAUSE_INCOMPLETE;
-use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::owed::Owed;
 use weir_pipeline::stop::Stop;
 use weir_protocol::PipelineId;
@@ -21,7 +20,9 @@ use super::Failure;
 use super::access::{with_notice, with_pipeline};
 use super::args::{ConfigArgs, EngineArgs};
 use super::copies::{copies, paused_pattern};
-use super::ledger::{ledger_failure, open, open_read_only, unknown_pipeline, with_queues};
+use super::ledger::{
+    host_status, ledger_failure, open, open_read_only, unknown_pipeline, with_queues,
+};
 use super::one_shot::settle;
 use super::output::Output;
 use super::reload::command::reload_if_changed;
@@ -144,7 +145,7 @@ async fn open_for(
     args: &ConfigArgs,
     id: &PipelineId,
 ) -> Result<(Draft, LedgerConfig, Box<dyn LedgerReader>), Failure> {
-    let draft = Draft::read(&args.config, &ProcessVariables)?;
+    let draft = args.draft()?;
     let mut names = draft.pipeline_names();
     let config = draft.clone().ledger()?;
     let reader = open_read_only(&config).await?;
@@ -258,8 +259,7 @@ async fn pending(reader: &dyn LedgerReader, id: &PipelineId) -> Result<Vec<Strin
 
 /// The error that the host reports for a pipeline, after a colon. It is empty if there is none.
 async fn last_error(reader: &dyn LedgerReader, id: &PipelineId) -> Result<String, Failure> {
-    let stored = reader.host_status().await?;
-    let status = HostStatus::read(&stored.unwrap_or_default());
+    let status = host_status(reader).await?;
     let note = status.get(id).and_then(|status| status.note.as_ref());
     Ok(note.map(|note| format!(": {note}")).unwrap_or_default())
 }

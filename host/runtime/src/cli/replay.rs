@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 use serde::Serialize;
-use weir_config::{Config, Draft, ProcessVariables, SinkConfig};
+use weir_config::{Config, SinkConfig};
 use weir_ledger::letters::Discard;
 use weir_ledger::queues::{Queue, Queues, Taken};
 use weir_pipeline::queue;
@@ -191,7 +191,7 @@ impl ReplayContext {
 /// Runs `weir replay`: queues the records of the open dead letters, waits for their delivery, and
 /// reports the result. With `--discard`, gives the dead letters up instead.
 pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Failure> {
-    let ledger = Draft::read(&args.letters.config.config, &ProcessVariables)?.ledger()?;
+    let ledger = args.letters.config.ledger()?;
     if args.dry {
         return replay_with(&args, &PipelineAccess::without_pause(&ledger), output).await;
     }

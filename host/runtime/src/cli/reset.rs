@@ -6,7 +6,6 @@ use std::sync::Arc;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
-use weir_config::{Draft, ProcessVariables};
 use weir_ledger::{Ledger, Times};
 use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::lease::Lease;
@@ -19,7 +18,7 @@ use super::Failure;
 use super::access::PipelineAccess;
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
-use super::ledger::{history, open_read_only, with_queues};
+use super::ledger::{open_read_only, read_history, with_queues};
 use super::one_shot::settle;
 use super::output::Output;
 use super::rewind::{not_done, not_possible, reposition, with_known_pipeline};
@@ -50,7 +49,7 @@ struct DeliveredRecords {
 }
 
 pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failure> {
-    let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
+    let config = args.config.ledger()?;
     with_known_pipeline(&config, &args.pipeline, async |access| {
         reset_with(&args, access, output).await
     })
@@ -196,7 +195,7 @@ async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<boo
 async fn commit_first(args: &ResetArgs, access: &PipelineAccess) -> Result<(), Failure> {
     let id = &args.pipeline;
     let errors = settle(access, &args.config.config, &args.engine, id).await?;
-    let facts = history(&*open_read_only(&access.config).await?, id).await?;
+    let facts = read_history(&access.config, id).await?;
     let Some(owed) = Owed::of(&facts, &Times::default())?.transactions.pop() else {
         return Ok(());
     };

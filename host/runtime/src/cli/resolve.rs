@@ -9,7 +9,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use serde_json::json;
-use weir_config::{Draft, ProcessVariables, list};
+use weir_config::list;
 use weir_ledger::{Ledger, LedgerError, QuestionChange, Questions};
 use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::ids;
@@ -52,7 +52,7 @@ pub(super) struct ResolveArgs {
 
 /// Runs `weir resolve`.
 pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, Failure> {
-    let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
+    let config = args.config.ledger()?;
     let pipeline = &args.pipeline;
     let Some(choice) = &args.choice else {
         let reader = open_read_only(&config).await?;

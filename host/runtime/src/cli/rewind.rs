@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use serde_json::json;
-use weir_config::{Draft, LedgerConfig, ProcessVariables};
+use weir_config::{Draft, LedgerConfig};
 use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::rewind::{RewindError, set_back};
@@ -23,12 +23,12 @@ use super::Failure;
 use super::access::{PipelineAccess, with_pipeline};
 use super::args::RewindArgs;
 use super::confirm::confirm;
-use super::ledger::{history, open_read_only, stopped};
+use super::ledger::{read_history, stopped};
 use super::output::Output;
 use crate::error::{Exit, code};
 
 pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Result<Exit, Failure> {
-    let draft = Draft::read(&args.config.config, &ProcessVariables)?;
+    let draft = args.config.draft()?;
     let config = draft.clone().ledger()?;
     with_known_pipeline(&config, &args.pipeline, async |access| match args.to {
         Some(to) => to_epoch(&args, Epoch(to), draft, access, output).await,
@@ -101,7 +101,7 @@ pub(super) async fn with_known_pipeline<T>(
     id: &PipelineId,
     work: impl AsyncFnOnce(&PipelineAccess) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    history(&*open_read_only(config).await?, id).await?;
+    read_history(config, id).await?;
     with_pipeline(config, id, work).await
 }
 
@@ -114,7 +114,7 @@ pub(super) async fn reposition<T>(
     work: impl AsyncFnOnce(&Arc<dyn Ledger>, &Lease, PipelineFacts) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let checked_work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
-        let facts = history(&*open_read_only(&access.config).await?, id).await?;
+        let facts = read_history(&access.config, id).await?;
         if facts.manifest.past.moved {
             return Err(stopped(Stop::moved(id)));
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use weir_config::{Draft, ProcessVariables};
+use weir_config::Draft;
 use weir_ledger::{Holder, LedgerReader, Pause, Times};
 use weir_pipeline::host_status::{HostStatus, PipelineStatus};
 use weir_pipeline::letter_limits::LetterCount;
@@ -32,7 +32,7 @@ use crate::error::Exit;
 const COPIES_LISTED: usize = 10;
 
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
-    let draft = Draft::read(&args.config.config, &ProcessVariables)?;
+    let draft = args.config.draft()?;
     let reader = open_read_only(&draft.clone().ledger()?).await?;
     let known = reader.pipelines().await?;
     let mut asked = reader.questions().await?;

@@ -36,21 +36,20 @@ pub(super) enum Discovery {
     Running,
 }
 
-/// Returns the configuration with all copies that its patterns need now, and with the problems that
-/// keep other topics from getting one.
-pub(super) async fn with_new_copies(
-    mut loaded: LoadedConfig,
-    discovery: Discovery,
-) -> Result<LoadedConfig, Failure> {
-    if discovery == Discovery::Sample {
-        let samples = loaded.config.patterns.iter();
-        let samples = samples.map(|(id, pattern)| (id.clone(), pattern.sample.clone()));
-        loaded.config.pipelines.extend(samples);
-        return Ok(loaded);
+impl LoadedConfig {
+    /// Returns the configuration with all copies that its patterns need now, and with the problems
+    /// that keep other topics from getting one.
+    pub(super) async fn with_copies(mut self, discovery: Discovery) -> Result<Self, Failure> {
+        if discovery == Discovery::Sample {
+            let samples = self.config.patterns.iter();
+            let samples = samples.map(|(id, pattern)| (id.clone(), pattern.sample.clone()));
+            self.config.pipelines.extend(samples);
+            return Ok(self);
+        }
+        let found = find_copies(&self, discovery).await?;
+        found.add_to(&mut self).await?;
+        Ok(self)
     }
-    let found = find_copies(&loaded, discovery).await?;
-    found.add_to(&mut loaded).await?;
-    Ok(loaded)
 }
 
 /// The result of one search for topics, by the names of the patterns.

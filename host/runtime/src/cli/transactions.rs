@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use serde_json::json;
-use weir_config::{Draft, ProcessVariables};
 use weir_pipeline::owed::{
     Owed, OwedState, OwedSweep, OwedTransaction, SweptSink, UndecidedTransaction,
 };
@@ -20,7 +19,7 @@ use crate::error::Exit;
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Result<Exit, Failure> {
-    let draft = Draft::read(&args.config.config, &ProcessVariables)?;
+    let draft = args.config.draft()?;
     let configured = draft.may_have(args.pipeline.as_str());
     let reader = open_read_only(&draft.ledger()?).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;

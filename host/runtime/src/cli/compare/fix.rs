@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use serde::Serialize;
-use tokio::sync::Notify;
 use weir_engine::TableReader;
 use weir_ledger::Ledger;
 use weir_pipeline::fix::{self, FixChunk};
@@ -25,12 +24,11 @@ use crate::cli::access::{PipelineAccess, with_pipeline};
 use crate::cli::confirm::confirm_or;
 use crate::cli::ledger::open;
 use crate::cli::offsets::KafkaPipeline;
+use crate::cli::one_shot::stop_on_signal;
 use crate::cli::pause::{end_pause, is_paused};
 use crate::cli::replay::deliver::{RECORDS_KEPT, drain_queues};
 use crate::cli::rewind::{not_done, reposition};
-use crate::cli::run::no_signals;
 use crate::error::code;
-use crate::signals::{self, Hangups};
 
 /// What a fix has done to one copy. The field names are keys of the JSON output.
 #[derive(Clone, Copy, Default, Serialize)]
@@ -245,13 +243,8 @@ async fn while_paused<T>(
 /// process by themselves.
 pub(super) async fn interruption(id: &PipelineId) -> Failure {
     let (stopper, shutdown) = shutdown::channel();
-    let ignored_reload = Notify::new();
-    let hangups = match Hangups::listen() {
-        Ok(hangups) => hangups,
-        Err(error) => return no_signals(error),
-    };
     tokio::select! {
-        error = signals::handle(hangups, &stopper, &ignored_reload) => no_signals(error),
+        no_signals = stop_on_signal(&stopper) => no_signals,
         () = shutdown.wait() => failure(format!(
             "a signal has stopped the fix. If that has left the pipeline paused, run `weir resume {id}`"
         )),

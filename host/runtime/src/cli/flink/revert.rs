@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use weir_config::{Draft, LedgerConfig, ProcessVariables};
+use weir_config::LedgerConfig;
 use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::moving::Moving;
@@ -19,12 +19,12 @@ use super::{cannot_move, not_possible};
 use crate::cli::Failure;
 use crate::cli::access::{PipelineAccess, with_pipeline};
 use crate::cli::confirm::confirm;
-use crate::cli::ledger::{self, history};
+use crate::cli::ledger::read_history;
 use crate::cli::output::Output;
 use crate::error::Exit;
 
 pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Failure> {
-    let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
+    let config = args.config.ledger()?;
     with_pipeline(&config, &args.pipeline, async |access| {
         revert_with(args, access, output).await
     })
@@ -38,7 +38,7 @@ async fn revert_with(
 ) -> Result<Exit, Failure> {
     let id = &args.pipeline;
     let config = &access.config;
-    let facts = read_facts(config, id).await?;
+    let facts = read_history(config, id).await?;
     if !facts.manifest.past.moved {
         return Err(cannot_move(format!("pipeline {id} has not moved to Flink")));
     }
@@ -112,7 +112,7 @@ async fn record_return(
             .record(&facts.manifest, positions)
             .await
             .map_err(not_possible)?;
-        facts = read_facts(config, id).await?;
+        facts = read_history(config, id).await?;
     }
     let mut manifest = facts.manifest.clone();
     manifest.past.moved = false;
@@ -128,10 +128,6 @@ async fn record_return(
         .await
         .map_err(not_possible)?;
     Ok(facts.head.epoch)
-}
-
-async fn read_facts(config: &LedgerConfig, id: &PipelineId) -> Result<PipelineFacts, Failure> {
-    history(ledger::open_read_only(config).await?.as_ref(), id).await
 }
 
 /// Commits or aborts the transactions that the job has left, and returns the savepoint's positions.

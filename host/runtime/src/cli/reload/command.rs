@@ -6,16 +6,14 @@ use std::time::Duration;
 use clap::Args;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
-use weir_config::{Draft, ProcessVariables};
 use weir_ledger::{Holder, LedgerReader};
-use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::progress::ReloadReport;
 use weir_protocol::PipelineId;
 use weir_service::clock;
 
 use crate::cli::Failure;
 use crate::cli::args::ConfigArgs;
-use crate::cli::ledger::open_read_only;
+use crate::cli::ledger::{host_status, open_read_only};
 use crate::cli::output::Output;
 use crate::cli::pause::{POLL_INTERVAL, living_host};
 use crate::cli::watch::has_changed_since;
@@ -31,7 +29,7 @@ pub(in crate::cli) struct ReloadArgs {
 }
 
 pub(in crate::cli) async fn reload(args: ReloadArgs, output: Output) -> Result<Exit, Failure> {
-    let ledger = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
+    let ledger = args.config.ledger()?;
     let reader = open_read_only(&ledger).await?;
     let report = match active_host(&*reader).await? {
         Some((host, _)) => request(&*reader, &host).await?,
@@ -63,7 +61,7 @@ pub(in crate::cli) async fn reload_if_changed(
     let Some((host, last)) = active_host(reader).await? else {
         return Ok(());
     };
-    let mut files = Draft::read(&args.config, &ProcessVariables)?.files_used();
+    let mut files = args.draft()?.files_used();
     files.push(args.config.clone());
     if last.refusal.is_none() && !has_changed_since(files, last.read_ms) {
         return Ok(());
@@ -83,8 +81,7 @@ pub(in crate::cli) async fn reload_if_changed(
 /// lease reports none, and must get no signal, which would end it.
 async fn active_host(reader: &dyn LedgerReader) -> Result<Option<(Holder, ReloadReport)>, Failure> {
     let before = living_host(reader).await?;
-    let stored = reader.host_status().await?;
-    let report = HostStatus::read(&stored.unwrap_or_default()).reload;
+    let report = host_status(reader).await?.reload;
     let after = living_host(reader).await?;
     Ok(after
         .filter(|host| before.as_ref() == Some(host))

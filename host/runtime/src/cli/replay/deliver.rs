@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_config::Config;
 use weir_ledger::Holder;
@@ -12,7 +12,6 @@ use weir_ledger::letters::Book;
 use weir_ledger::queues::{Queue, Queues};
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::codes::LEASE_HELD;
-use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::{PipelineState, Progress};
 use weir_pipeline::queue;
@@ -24,9 +23,8 @@ use weir_service::supervisor::{Outcome, RunOptions};
 
 use super::{Failure, incomplete, queues_of};
 use crate::cli::access::PipelineAccess;
-use crate::cli::ledger::open_read_only;
-use crate::cli::run::no_signals;
-use crate::signals::{self, Hangups};
+use crate::cli::ledger::{host_status, open_read_only};
+use crate::cli::one_shot::stop_on_signal;
 
 /// The pause between two checks of the queues, while a host holds the lease.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -50,8 +48,6 @@ pub(in crate::cli) async fn drain_queues(
     pipeline: &PipelineId,
 ) -> Result<(), Failure> {
     let (stopper, shutdown) = shutdown::channel();
-    let ignored_reload = Notify::new();
-    let hangups = Hangups::listen().map_err(no_signals)?;
     let waiting = async || {
         let mut queues = queues_of(store, pipeline).await?;
         queues.retain(|queue| !queue.waiting.is_empty());
@@ -91,7 +87,7 @@ pub(in crate::cli) async fn drain_queues(
     };
     tokio::select! {
         biased;
-        error = signals::handle(hangups, &stopper, &ignored_reload) => Err(no_signals(error)),
+        failure = stop_on_signal(&stopper) => Err(failure),
         done = work => done,
     }
 }
@@ -178,11 +174,7 @@ async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
             "the pipeline has just been paused. {RECORDS_KEPT}"
         )));
     }
-    let statuses = reader
-        .host_status()
-        .await?
-        .map(|bytes| HostStatus::read(&bytes))
-        .unwrap_or_default();
+    let statuses = host_status(&*reader).await?;
     for Queue { id, sink, .. } in queues {
         let status = statuses.get(id).ok_or_else(|| {
             incomplete(format!(
