@@ -38,9 +38,8 @@ pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Fai
     };
     let pipelines: Vec<_> = copied.into_iter().map(summary).collect();
     if output.json {
-        output.data(
-            &json!({ "file": args.file, "pipelines": pipelines, "state_files": state_files })
-                .to_string(),
+        output.value(
+            &json!({ "file": args.file, "pipelines": pipelines, "state_files": state_files }),
         );
         return Ok(Exit::Done);
     }

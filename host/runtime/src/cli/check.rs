@@ -58,7 +58,7 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
         Exit::NotPossible
     };
     if output.json {
-        output.data(&as_json(&config, &plugins, &found, args.connect).to_string());
+        output.value(&as_json(&config, &plugins, &found, args.connect));
         return Ok(exit);
     }
     output.data(&if args.ddl {

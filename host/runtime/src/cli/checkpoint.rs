@@ -42,7 +42,7 @@ pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<E
         && let Some(epoch) = body.get("epoch").and_then(Value::as_u64)
     {
         if output.json {
-            output.data(&json!({ "pipeline": args.pipeline, "epoch": epoch }).to_string());
+            output.value(&json!({ "pipeline": args.pipeline, "epoch": epoch }));
         } else {
             output.data(&epoch.to_string());
         }

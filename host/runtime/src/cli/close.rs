@@ -50,7 +50,7 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     }
     let closed = CloseSummary::between(&before, &after)?;
     if output.json {
-        output.data(&json!(closed).to_string());
+        output.value(&json!(closed));
     } else {
         for line in closed.lines(was_interrupted) {
             output.tell(&format!("{id}: {line}"));

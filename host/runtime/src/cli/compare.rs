@@ -130,7 +130,7 @@ pub(super) async fn compare(args: CompareArgs, output: Output) -> Result<Exit, F
     }
     last_failure.map_or(Ok(()), Err)?;
     if output.json {
-        output.data(&json!({ "copies": reports }).to_string());
+        output.value(&json!({ "copies": reports }));
     }
     Ok(exit)
 }

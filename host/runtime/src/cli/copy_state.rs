@@ -81,15 +81,14 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
             return Err(not_copied(message));
         }
     }
-    if output.json {
-        output.data(&json!({ "pipeline": id, "copied": copied }).to_string());
-    } else {
-        output.tell(&format!(
+    output.result(
+        &json!({ "pipeline": id, "copied": copied }),
+        &format!(
             "{id}: copied {} to {}, which now has the whole state",
             counted(copied, "file"),
             to.describe()
-        ));
-    }
+        ),
+    );
     Ok(Exit::Done)
 }
 

@@ -33,17 +33,14 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
             .iter()
             .map(|debt| json!({ "generation": debt.generation, "after_epoch": debt.base }))
             .collect();
-        output.data(
-            &json!({
-                "pipeline": facts.pipeline,
-                "ledger": facts.ledger,
-                "generation": facts.generation,
-                "head": facts.head,
-                "decisions": decisions,
-                "debts": debts,
-            })
-            .to_string(),
-        );
+        output.value(&json!({
+            "pipeline": facts.pipeline,
+            "ledger": facts.ledger,
+            "generation": facts.generation,
+            "head": facts.head,
+            "decisions": decisions,
+            "debts": debts,
+        }));
         return Ok(Exit::Done);
     }
     let has_window = decisions.iter().any(|decision| decision.state.is_some());

@@ -116,21 +116,17 @@ pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exi
     let is_running = !was_paused && living_host(&*reader).await?.is_some();
     let recorded = change_history(&args.pause, &config, |schemas| args.apply(schemas)).await?;
     let doubts = recorded.doubts();
-    if output.json {
-        output.data(&json!({ "pipeline": id, "recorded": true, "may_differ": doubts }).to_string());
-    } else if is_running {
-        output.tell(&format!(
-            "{id}: recorded, and the pipeline starts again; `weir status` shows its progress"
-        ));
+    let next = if is_running {
+        ", and the pipeline starts again; `weir status` shows its progress"
     } else if was_paused {
-        output.tell(&format!(
-            "{id}: recorded; the pipeline continues after `weir resume {id}`"
-        ));
+        &format!("; the pipeline continues after `weir resume {id}`")
     } else {
-        output.tell(&format!(
-            "{id}: recorded; the pipeline continues at the next start"
-        ));
-    }
+        "; the pipeline continues at the next start"
+    };
+    output.result(
+        &json!({ "pipeline": id, "recorded": true, "may_differ": doubts }),
+        &format!("{id}: recorded{next}"),
+    );
     Ok(Exit::Done)
 }
 
@@ -165,7 +161,7 @@ fn show(id: &PipelineId, schemas: &SchemaHistory, output: Output) {
     let stop = schemas.stop().map(|(_, message)| message);
     if output.json {
         let data = json!({ "pipeline": id, "stop": stop, "may_differ": doubts });
-        return output.data(&data.to_string());
+        return output.value(&data);
     }
     let stop = stop.map(|message| format!("{id}: stopped at a migration: {message}"));
     let doubts = doubts

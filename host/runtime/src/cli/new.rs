@@ -74,9 +74,8 @@ fn create(
     let language = name_of(&language);
     let pattern = name_of(&pattern);
     if output.json {
-        output.data(
-            &json!({ "folder": folder, "name": name, "language": language, "pattern": pattern })
-                .to_string(),
+        output.value(
+            &json!({ "folder": folder, "name": name, "language": language, "pattern": pattern }),
         );
     } else {
         let enter = if folder == Path::new(".") {

@@ -87,7 +87,7 @@ pub(super) async fn offsets(args: OffsetsArgs, output: Output) -> Result<Exit, F
     };
     if output.json && error.is_none() {
         let partitions = Vec::from_iter(partitions.iter().map(as_json));
-        output.data(&json!({ "pipeline": id, "partitions": partitions }).to_string());
+        output.value(&json!({ "pipeline": id, "partitions": partitions }));
     } else if !output.json && !partitions.is_empty() {
         let rows = Vec::from_iter(partitions.iter().map(row));
         output.data(&table(

@@ -31,6 +31,20 @@ impl Output {
         self.records(&hide(text));
     }
 
+    /// Prints a JSON value as one line of data.
+    pub(super) fn value(self, value: &Value) {
+        self.data(&value.to_string());
+    }
+
+    /// Reports what a command has done: as `value` with `--json`, and otherwise as `message`.
+    pub(super) fn result(self, value: &Value, message: &str) {
+        if self.json {
+            self.value(value);
+        } else {
+            self.tell(message);
+        }
+    }
+
     /// Prints a line to stdout without hiding secrets. This is for the user's own records, which
     /// must be shown as they are.
     pub(super) fn records(self, text: &str) {
@@ -91,10 +105,7 @@ impl Output {
                 exit,
             } => {
                 if self.json {
-                    self.data(
-                        &json!({ "code": code, "message": message, "exit": exit.number() })
-                            .to_string(),
-                    );
+                    self.value(&json!({ "code": code, "message": message, "exit": exit.number() }));
                 } else {
                     self.error(*code, message);
                 }
@@ -105,7 +116,7 @@ impl Output {
 
     fn report(self, report: &Report) {
         if self.json {
-            self.data(&report.json().to_string());
+            self.value(&report.json());
         } else if self.log_format == LogFormat::Json {
             let file = report.json().get("file").cloned().unwrap_or_default();
             for error in report.errors() {

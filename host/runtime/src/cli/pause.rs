@@ -96,13 +96,12 @@ pub(super) async fn end_pause(config: &LedgerConfig, id: &PipelineId) -> Result<
 pub(super) async fn pause(args: PauseArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pipeline;
     args.complete().await?;
-    if output.json {
-        output.data(&json!({ "pipeline": id, "paused": true }).to_string());
-    } else {
-        output.tell(&format!(
+    output.result(
+        &json!({ "pipeline": id, "paused": true }),
+        &format!(
             "{id}: paused, with no pending commits or aborts; `weir resume {id}` starts it again"
-        ));
-    }
+        ),
+    );
     Ok(Exit::Done)
 }
 
@@ -124,7 +123,7 @@ pub(super) async fn resume(args: ResumeArgs, output: Output) -> Result<Exit, Fai
     if output.json {
         let is_paused = paused_pattern.is_some();
         let data = json!({ "pipeline": id, "paused": is_paused, "was_paused": was_paused });
-        output.data(&data.to_string());
+        output.value(&data);
         return Ok(Exit::Done);
     }
     let result = match living_host(&*reader).await? {

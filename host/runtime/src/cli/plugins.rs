@@ -38,7 +38,7 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
     let bad = found.loaded.iter().filter(|(_, it)| it.is_err()).count();
     if output.json {
         let all: Vec<Value> = found.loaded.iter().map(list_entry).collect();
-        output.data(&json!({ "folder": folder, "plugins": all }).to_string());
+        output.value(&json!({ "folder": folder, "plugins": all }));
     } else {
         print_table(&found, output);
     }

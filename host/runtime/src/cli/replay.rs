@@ -328,9 +328,7 @@ async fn discard(
         }
     }
     if output.json {
-        output.data(
-            &serde_json::json!({ "pipeline": id, "discarded": count, "dry": args.dry }).to_string(),
-        );
+        output.value(&serde_json::json!({ "pipeline": id, "discarded": count, "dry": args.dry }));
     }
     let verb = if args.dry {
         "would discard"
@@ -398,7 +396,7 @@ fn report(
             "problems": problems,
             "notes": notes,
         });
-        output.data(&result.to_string());
+        output.value(&result);
         return Ok(if problems.is_empty() {
             Exit::Done
         } else {

@@ -85,15 +85,14 @@ async fn reset_with(
             .map_err(|why| not_done(&facts, why))
     };
     reposition(access, id, begin).await?;
-    if output.json {
-        output.data(&json!({ "pipeline": id, "targets": delivered_records }).to_string());
-    } else {
-        output.tell(&format!(
+    output.result(
+        &json!({ "pipeline": id, "targets": delivered_records }),
+        &format!(
             "{id}: the pipeline reads its source from the beginning {}.{}",
             access.next_start(id),
             describe(&delivered_records)
-        ));
-    }
+        ),
+    );
     Ok(Exit::Done)
 }
 

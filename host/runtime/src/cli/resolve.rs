@@ -72,19 +72,18 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
                 choice,
             };
             answering.answer().await?;
-            if output.json {
-                output
-                    .data(&json!({ "pipeline": pipeline, "id": id, "choice": choice }).to_string());
-            } else if access.is_paused() {
-                output.tell(&format!(
-                    "{id}: recorded. It takes effect after `weir resume {pipeline}`"
-                ));
+            let message = if access.is_paused() {
+                format!("{id}: recorded. It takes effect after `weir resume {pipeline}`")
             } else {
-                output.tell(&format!(
+                format!(
                     "{id}: recorded. A host that waits for this answer continues now. Otherwise it \
                      takes effect when the pipeline starts next"
-                ));
-            }
+                )
+            };
+            output.result(
+                &json!({ "pipeline": pipeline, "id": id, "choice": choice }),
+                &message,
+            );
         }
         Ok(Exit::Done)
     })
@@ -94,7 +93,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
 fn show(all: &Questions, pipeline: &PipelineId, output: Output) {
     let open = questions::open(all, pipeline);
     if output.json {
-        output.data(&json!({ "pipeline": pipeline, "questions": open }).to_string());
+        output.value(&json!({ "pipeline": pipeline, "questions": open }));
     } else if open.is_empty() {
         output.tell(&format!("{pipeline}: no question is open"));
     } else {

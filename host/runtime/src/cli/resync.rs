@@ -107,7 +107,7 @@ pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Fai
     if output.json {
         let data =
             json!({ "pipeline": id, "paused": !without_create.is_empty(), "signals": signals });
-        output.data(&data.to_string());
+        output.value(&data);
         return Ok(Exit::Done);
     }
     let next = match living_host(&*reader).await? {

@@ -58,22 +58,20 @@ async fn to_epoch(
     };
     let done = reposition(access, id, work).await?;
     let epoch = done.decision.epoch;
-    if output.json {
-        let data = json!({
+    output.result(
+        &json!({
             "pipeline": id,
             "epoch": epoch,
             "rewound_to": to,
             "doubled": done.doubled,
             "counted": done.counted,
-        });
-        output.data(&data.to_string());
-    } else {
-        output.tell(&format!(
+        }),
+        &format!(
             "{id}: rewound to epoch {to}, which the ledger records as epoch {epoch}; the pipeline \
              continues there {}",
             access.next_start(id)
-        ));
-    }
+        ),
+    );
     Ok(())
 }
 

@@ -186,7 +186,7 @@ pub(super) fn exit(outcome: &Outcome) -> Exit {
 /// Prints the final summary, with the error of each stopped pipeline.
 pub(super) fn print_summary(outcome: &Outcome, last: &Progress, output: Output) {
     if output.json {
-        output.data(&json_summary(outcome, last).to_string());
+        output.value(&json_summary(outcome, last));
     } else {
         print_counts(last, output);
         print_outcome(outcome, output);

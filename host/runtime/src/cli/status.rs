@@ -95,7 +95,7 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         if let Some(fields) = data.as_object_mut().filter(|_| !open.is_empty()) {
             fields.insert("questions".to_owned(), json!(open));
         }
-        output.data(&data.to_string());
+        output.value(&data);
         return Ok(Exit::Done);
     }
     let summaries = match args.pipeline {
@@ -545,10 +545,11 @@ impl PipelineReport {
     }
 
     fn json(&self) -> Value {
+        let live = self.live_status.as_ref();
         let mut data = json!({
             "configured": self.configured,
-            "state": self.live_status.as_ref().map(|live_status| live_status.state),
-            "note": self.live_status.as_ref().map(|live_status| &live_status.note),
+            "state": live.map(|it| it.state),
+            "note": live.map(|it| &it.note),
             "sinks": self.sinks(),
             "generation": self.facts.generation,
             "head": self.facts.head,
@@ -558,8 +559,8 @@ impl PipelineReport {
             "undecided_may_exist": self.facts.undecided_may_exist,
             "oldest_ms": self.owed.oldest_ms(),
             "left_ms": self.owed.left_ms(),
-            "lag": self.live_status.as_ref().map(|live_status| live_status.lag),
-            "oldest_open_s": self.live_status.as_ref().map(|live_status| live_status.oldest_open_s),
+            "lag": live.map(|it| it.lag),
+            "oldest_open_s": live.map(|it| it.oldest_open_s),
         });
         if let Some(fields) = data.as_object_mut() {
             if let Some(live_status) = &self.live_status

@@ -36,7 +36,7 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
         {
             data.extend(owed);
         }
-        output.data(&data.to_string());
+        output.value(&data);
         return Ok(Exit::Done);
     }
     print_tables(&facts, &owed, configured, output);

@@ -327,7 +327,7 @@ fn print_summary(
             "cases": reports,
             "not_checked": coverage.unchecked,
         });
-        output.data(&all.to_string());
+        output.value(&all);
     } else {
         let seed = coverage
             .seed

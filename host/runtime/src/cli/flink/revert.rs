@@ -80,7 +80,7 @@ async fn revert_with(
         })
         .await?;
     match output.json {
-        true => output.data(&json!({ "pipeline": id, "epoch": epoch }).to_string()),
+        true => output.value(&json!({ "pipeline": id, "epoch": epoch })),
         false if access.is_paused() => output.tell(&format!(
             "{id}: the host runs this pipeline again {}",
             access.next_start(id)

@@ -36,8 +36,7 @@ pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Fa
     if let Some(file) = &args.describe {
         write(file, record_move(&job, args, None).await?, settings)?;
         match output.json {
-            true => output
-                .data(&json!({ "pipeline": id, "file": file.display().to_string() }).to_string()),
+            true => output.value(&json!({ "pipeline": id, "file": file.display().to_string() })),
             false => output.tell(&format!(
                 "{id}: the description of its Flink job is in {}. From now on, `weir run` refuses \
                  to run this pipeline",

@@ -33,9 +33,8 @@ pub(super) fn update(
     let language = name_of(&language);
     let version = env!("CARGO_PKG_VERSION");
     if output.json {
-        output.data(
-            &json!({ "folder": sdk, "language": language, "version": version, "before": before })
-                .to_string(),
+        output.value(
+            &json!({ "folder": sdk, "language": language, "version": version, "before": before }),
         );
     } else {
         output.tell(&format!(

@@ -106,15 +106,12 @@ pub(super) async fn add(
             .map_err(|error| not_added(format!("cannot write {}: {error}", file.display())))?;
     }
     if output.json {
-        output.data(
-            &json!({
-                "name": name,
-                "file": file,
-                "sha256": digest,
-                "description": super::description(&plugin),
-            })
-            .to_string(),
-        );
+        output.value(&json!({
+            "name": name,
+            "file": file,
+            "sha256": digest,
+            "description": super::description(&plugin),
+        }));
     } else {
         output.tell(&summary(&plugin, &file));
         output.data(&format!("plugin: {name:?}\nsha256: {digest}"));

@@ -45,7 +45,7 @@ pub(in crate::cli) async fn reload(args: ReloadArgs, output: Output) -> Result<E
             "removed": report.removed,
             "needs_restart": report.needs_restart,
         });
-        output.data(&data.to_string());
+        output.value(&data);
     } else {
         tell(&report, output);
     }

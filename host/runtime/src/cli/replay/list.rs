@@ -61,7 +61,7 @@ pub(in crate::cli) async fn list(args: LettersArgs, output: Output) -> Result<Ex
             "reasons": groups(&letters.open),
             "notes": notes,
         });
-        output.data(&result.to_string());
+        output.value(&result);
         return Ok(Exit::Done);
     }
     if count > 0 {

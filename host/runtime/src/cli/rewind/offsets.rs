@@ -81,7 +81,7 @@ pub(super) async fn rewind(
         let as_json = |one: &PartitionSeek| json!({ "topic": one.topic, "partition": one.index, "from": one.from, "to": one.to });
         let partitions = Vec::from_iter(partitions.iter().map(as_json));
         let data = json!({ "pipeline": id, "epoch": epoch, "partitions": partitions });
-        output.data(&data.to_string());
+        output.value(&data);
     } else if partitions.is_empty() {
         output.tell(&format!(
             "{id}: the pipeline is already at those offsets, so nothing has changed"
