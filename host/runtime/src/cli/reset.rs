@@ -1,14 +1,11 @@
 //! `weir reset PIPELINE` starts a pipeline over. It changes the ledger, and deletes nothing in a
 //! target.
 
-use std::sync::Arc;
-
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 use weir_ledger::{Ledger, Times};
 use weir_pipeline::deferred::is_deferred;
-use weir_pipeline::lease::Lease;
 use weir_pipeline::owed::Owed;
 use weir_pipeline::rewind::start_over;
 use weir_protocol::{Answer, Epoch, PipelineFacts, PipelineId, PreparedHandle, Resolution, SinkId};
@@ -63,7 +60,7 @@ async fn reset_with(
 ) -> Result<Exit, Failure> {
     let reader = open_read_only(&access.config).await?;
     let id = &args.pipeline;
-    let agree = async |ledger: &Arc<dyn Ledger>, _: &Lease, _| {
+    let (delivered_records, owes_commits) = reposition(access, id, async |ledger, _, _| {
         let all = with_queues(&*reader, id).await?;
         let delivered_records = delivered_records(&all);
         confirm(
@@ -74,17 +71,17 @@ async fn reset_with(
             args.yes,
         )?;
         Ok((delivered_records, give_up_parts(&**ledger, &all).await?))
-    };
-    let (delivered_records, owes_commits) = reposition(access, id, agree).await?;
+    })
+    .await?;
     if owes_commits {
         commit_first(args, access).await?;
     }
-    let begin = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts| {
+    reposition(access, id, async |ledger, lease, facts| {
         start_over(ledger, lease, &facts)
             .await
             .map_err(|why| not_done(&facts, why))
-    };
-    reposition(access, id, begin).await?;
+    })
+    .await?;
     output.result(
         &json!({ "pipeline": id, "targets": delivered_records }),
         &format!(

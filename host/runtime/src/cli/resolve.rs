@@ -13,7 +13,6 @@ use weir_config::list;
 use weir_ledger::{Ledger, LedgerError, QuestionChange, Questions};
 use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::ids;
-use weir_pipeline::lease::Lease;
 use weir_pipeline::questions::{self, ABOUT_IDS, COMMITTED, LEFT_OUT_TABLE, LOST};
 use weir_protocol::notes::PartFact;
 use weir_protocol::question::{AskedQuestion, GivenAnswer, Question, RETRY};
@@ -246,8 +245,9 @@ impl Answering<'_> {
         }
         // A running generation needs its note about undecided records. Taking the lease ensures
         // that no host runs the pipeline.
-        let alone = async |ledger: &Arc<dyn Ledger>, _: &Lease| forget(ledger).await;
-        self.access.with_lease(alone).await
+        self.access
+            .with_lease(async |ledger, _| forget(ledger).await)
+            .await
     }
 
     /// Records whether the target holds a deferred sink's part.

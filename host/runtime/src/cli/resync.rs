@@ -7,15 +7,12 @@ pub(super) mod checks;
 pub(super) mod signal;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use clap::Args;
 use serde_json::json;
-use weir_ledger::Ledger;
 use weir_pipeline::codes::PAUSE_INCOMPLETE;
-use weir_pipeline::lease::Lease;
 use weir_pipeline::resync::ResyncPlan;
-use weir_protocol::{PipelineFacts, PipelineId, PipelineState};
+use weir_protocol::{PipelineId, PipelineState};
 use weir_service::clock;
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_sources::kafka::{KafkaSourceConfig, OffsetChoice, OffsetChoices};
@@ -193,7 +190,7 @@ async fn skip_older_events(
     topics: BTreeSet<String>,
 ) -> Result<(), Failure> {
     let id = &args.pause.pipeline;
-    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts: PipelineFacts| {
+    reposition(access, id, async |ledger, lease, facts| {
         let of_table = String::from_iter(args.table.iter().map(|it| format!(" of the table {it}")));
         confirm(
             &format!(
@@ -228,8 +225,8 @@ async fn skip_older_events(
         };
         let done = weir_pipeline::resync::resync(ledger, lease, &facts, plan).await;
         done.map_err(|why| not_done(&facts, why))
-    };
-    reposition(access, id, work).await
+    })
+    .await
 }
 
 fn not_possible(id: &PipelineId, why: &str) -> Failure {

@@ -47,7 +47,7 @@ async fn to_epoch(
     output: Output,
 ) -> Result<(), Failure> {
     let id = &args.pipeline;
-    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts: PipelineFacts| {
+    let done = reposition(access, id, async |ledger, lease, facts| {
         let planned = rewind(&facts, to).map_err(|why| cannot(&facts, &why))?;
         require_state(draft, &facts, to).await?;
         refuse_old_rows(args, ledger, &planned.decision).await?;
@@ -55,8 +55,8 @@ async fn to_epoch(
         set_back(ledger, lease, &facts, to)
             .await
             .map_err(|why| not_done(&facts, why))
-    };
-    let done = reposition(access, id, work).await?;
+    })
+    .await?;
     let epoch = done.decision.epoch;
     output.result(
         &json!({
@@ -111,14 +111,15 @@ pub(super) async fn reposition<T>(
     id: &PipelineId,
     work: impl AsyncFnOnce(&Arc<dyn Ledger>, &Lease, PipelineFacts) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let checked_work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
-        let facts = read_history(&access.config, id).await?;
-        if facts.manifest.past.moved {
-            return Err(stopped(Stop::moved(id)));
-        }
-        work(ledger, lease, facts).await
-    };
-    access.with_lease(checked_work).await
+    access
+        .with_lease(async |ledger, lease| {
+            let facts = read_history(&access.config, id).await?;
+            if facts.manifest.past.moved {
+                return Err(stopped(Stop::moved(id)));
+            }
+            work(ledger, lease, facts).await
+        })
+        .await
 }
 
 pub(super) fn not_done(facts: &PipelineFacts, why: RewindError) -> Failure {

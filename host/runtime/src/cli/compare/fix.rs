@@ -7,7 +7,6 @@ use serde::Serialize;
 use weir_engine::TableReader;
 use weir_ledger::Ledger;
 use weir_pipeline::fix::{self, FixChunk};
-use weir_pipeline::lease::Lease;
 use weir_pipeline::shutdown;
 use weir_protocol::{PipelineFacts, PipelineId, PipelineState, SinkId};
 use weir_rows::compare::{Events, Fix, FixRecords, Plan};
@@ -104,12 +103,12 @@ impl<'a> Fixer<'a> {
             confirm_or(&consequences, &format!("--max-deletes {deletes}"))?;
         }
         let fixed = while_paused(comparer, id, async |access| {
-            let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts: PipelineFacts| {
+            let fixed = reposition(access, id, async |ledger, lease, facts| {
                 let (chunk, fixed) = self.read_chunk((fix, plan, source), ledger, &facts).await?;
                 let stored = fix::store(ledger, lease, &facts, chunk).await;
                 stored.map(|()| fixed).map_err(|why| not_done(&facts, why))
-            };
-            let fixed = reposition(access, id, work).await?;
+            })
+            .await?;
             let queues = access.ledger().await?.queues();
             let queues =
                 queues.ok_or_else(|| not_fixed(comparer, self.sink, "the ledger has no queues"))?;

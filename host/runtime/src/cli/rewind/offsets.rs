@@ -73,10 +73,10 @@ pub(super) async fn rewind(
     let id = &args.pipeline;
     let (config, plugins) = load(&args.config.config, &args.engine).await?;
     let kafka = KafkaPipeline::of(&config, id)?;
-    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts: PipelineFacts| {
+    let (epoch, partitions) = reposition(access, id, async |ledger, lease, facts| {
         move_partitions(args, (&kafka, &plugins), &facts, ledger, lease).await
-    };
-    let (epoch, partitions) = reposition(access, id, work).await?;
+    })
+    .await?;
     if output.json {
         let as_json = |one: &PartitionSeek| json!({ "topic": one.topic, "partition": one.index, "from": one.from, "to": one.to });
         let partitions = Vec::from_iter(partitions.iter().map(as_json));
