@@ -90,10 +90,10 @@ pub(super) enum Command {
     Status(StatusArgs),
     /// Show the offset and the lag of each Kafka partition that a pipeline reads
     #[command(after_help = "Example: weir offsets orders")]
-    Offsets(super::offsets::OffsetsArgs),
+    Offsets(PipelineWithEngineArgs),
     /// Make the running host read its configuration again, and show what has changed
     #[command(after_help = "Run this on the machine of the host.\n\nExample: weir reload")]
-    Reload(super::reload::command::ReloadArgs),
+    Reload(ConfigArgs),
     /// Pause one pipeline, and wait until its transactions are committed or aborted
     #[command(
         after_help = "The host keeps running its other pipelines. The ledger keeps the pause, so \
@@ -102,10 +102,10 @@ pub(super) enum Command {
     Pause(super::pause::PauseArgs),
     /// Start a paused pipeline again, with the current configuration
     #[command(after_help = "Example: weir resume orders")]
-    Resume(super::pause::ResumeArgs),
+    Resume(PipelineArgs),
     /// List the transactions that a pipeline still has to commit or abort
     #[command(after_help = "Example: weir transactions orders")]
-    Transactions(TransactionsArgs),
+    Transactions(PipelineArgs),
     /// Trigger a checkpoint through a running host's admin server, and wait for its commit
     #[command(after_help = "Example: weir checkpoint orders --timeout 30s")]
     Checkpoint(CheckpointArgs),
@@ -144,7 +144,7 @@ pub(super) enum Command {
     #[command(
         after_help = "First run `weir pause`, or stop the host.\n\nExample: weir close orders"
     )]
-    Close(CloseArgs),
+    Close(PipelineWithEngineArgs),
     /// Move a paused pipeline to an earlier epoch, or to a time or offsets in Kafka
     #[command(
         after_help = "First run `weir pause`, or stop the host. The command shows which records \
@@ -384,7 +384,7 @@ pub(super) struct TestArgs {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct CloseArgs {
+pub(super) struct PipelineWithEngineArgs {
     /// The name of the pipeline
     pub(super) pipeline: PipelineId,
     #[command(flatten)]
@@ -494,7 +494,7 @@ pub(super) struct StatusArgs {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct TransactionsArgs {
+pub(super) struct PipelineArgs {
     /// The name of the pipeline
     pub(super) pipeline: PipelineId,
     #[command(flatten)]

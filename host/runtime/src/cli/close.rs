@@ -8,7 +8,7 @@ use weir_service::units::counted;
 use weir_steps::window::format_time;
 
 use super::access::{PipelineAccess, with_pipeline};
-use super::args::CloseArgs;
+use super::args::PipelineWithEngineArgs;
 use super::ledger::{read_history, window_state};
 use super::load::{load, selected};
 use super::one_shot::{OneShotRun, run_together};
@@ -16,7 +16,7 @@ use super::output::Output;
 use super::{Failure, run};
 use crate::error::{Exit, code};
 
-pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failure> {
+pub(super) async fn close(args: PipelineWithEngineArgs, output: Output) -> Result<Exit, Failure> {
     let (mut config, plugins) = load(&args.config.config, &args.engine).await?;
     let id = &args.pipeline;
     selected(&config, std::slice::from_ref(id))?;

@@ -3,7 +3,6 @@
 
 use std::path::Path;
 
-use clap::Args;
 use serde_json::{Value, json};
 use weir_config::{Config, PipelineConfig, SourceConfig};
 use weir_protocol::{PipelineId, PipelineState, Positions};
@@ -13,21 +12,11 @@ use weir_sources::kafka::KafkaSourceConfig;
 use weir_steps::position::all_of_source;
 
 use super::Failure;
-use super::args::{ConfigArgs, EngineArgs};
+use super::args::PipelineWithEngineArgs;
 use super::ledger::unknown_pipeline;
 use super::load::load;
 use super::output::{Output, table};
 use crate::error::{Exit, code};
-
-#[derive(Debug, Args)]
-pub(super) struct OffsetsArgs {
-    /// The name of the pipeline
-    pub(super) pipeline: PipelineId,
-    #[command(flatten)]
-    pub(super) config: ConfigArgs,
-    #[command(flatten)]
-    engine: EngineArgs,
-}
 
 /// A configured pipeline with a Kafka source.
 pub(super) struct KafkaPipeline<'a> {
@@ -64,7 +53,7 @@ impl<'a> KafkaPipeline<'a> {
     }
 }
 
-pub(super) async fn offsets(args: OffsetsArgs, output: Output) -> Result<Exit, Failure> {
+pub(super) async fn offsets(args: PipelineWithEngineArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pipeline;
     let (config, _) = load(&args.config.config, &args.engine).await?;
     let KafkaPipeline { source, folder, .. } = KafkaPipeline::of(&config, id)?;

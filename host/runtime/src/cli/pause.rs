@@ -18,7 +18,7 @@ use weir_service::units::{grouped, time};
 
 use super::Failure;
 use super::access::{with_notice, with_pipeline};
-use super::args::{ConfigArgs, EngineArgs};
+use super::args::{ConfigArgs, EngineArgs, PipelineArgs};
 use super::copies::{copies, paused_pattern};
 use super::ledger::{
     host_status, ledger_failure, open, open_read_only, unknown_pipeline, with_queues,
@@ -43,14 +43,6 @@ pub(super) struct PauseArgs {
     pub(super) config: ConfigArgs,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct ResumeArgs {
-    /// The name of the pipeline
-    pipeline: PipelineId,
-    #[command(flatten)]
-    config: ConfigArgs,
 }
 
 impl PauseArgs {
@@ -105,7 +97,7 @@ pub(super) async fn pause(args: PauseArgs, output: Output) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-pub(super) async fn resume(args: ResumeArgs, output: Output) -> Result<Exit, Failure> {
+pub(super) async fn resume(args: PipelineArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pipeline;
     let (draft, config, reader) = open_for(&args.config, id).await?;
     let pauses = reader.pauses().await?;

@@ -10,7 +10,7 @@ use weir_protocol::PipelineFacts;
 use weir_service::units::{ago, grouped, time};
 
 use super::Failure;
-use super::args::TransactionsArgs;
+use super::args::PipelineArgs;
 use super::ledger::{history, open_read_only};
 use super::output::{Output, table};
 use crate::error::Exit;
@@ -18,7 +18,7 @@ use crate::error::Exit;
 /// One second, which is added to an age to round it up, because the table shows whole seconds.
 const SECOND: Duration = Duration::from_secs(1);
 
-pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Result<Exit, Failure> {
+pub(super) async fn transactions(args: PipelineArgs, output: Output) -> Result<Exit, Failure> {
     let draft = args.config.draft()?;
     let configured = draft.may_have(args.pipeline.as_str());
     let reader = open_read_only(&draft.ledger()?).await?;

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use clap::Args;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use weir_ledger::{Holder, LedgerReader};
@@ -22,14 +21,8 @@ use crate::error::{Exit, code};
 /// How long a command waits for the outcome of a reload. The host may have to compile plugins.
 const PATIENCE: Duration = Duration::from_secs(300);
 
-#[derive(Debug, Args)]
-pub(in crate::cli) struct ReloadArgs {
-    #[command(flatten)]
-    config: ConfigArgs,
-}
-
-pub(in crate::cli) async fn reload(args: ReloadArgs, output: Output) -> Result<Exit, Failure> {
-    let ledger = args.config.ledger()?;
+pub(in crate::cli) async fn reload(args: ConfigArgs, output: Output) -> Result<Exit, Failure> {
+    let ledger = args.ledger()?;
     let reader = open_read_only(&ledger).await?;
     let report = match active_host(&*reader).await? {
         Some((host, _)) => request(&*reader, &host).await?,
