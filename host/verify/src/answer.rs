@@ -50,13 +50,26 @@ pub(crate) enum CaseExit {
 /// The result of one step of a case.
 pub(crate) type Checked<T = ()> = Result<T, CaseExit>;
 
+impl SuiteError {
+    /// An error that neither the plugin nor its config has caused.
+    pub(crate) fn internal(error: impl std::fmt::Display) -> Self {
+        Self {
+            code: INTERNAL,
+            message: error.to_string(),
+        }
+    }
+
+    pub(crate) fn bug(what: impl std::fmt::Display) -> Self {
+        Self::internal(format!(
+            "{what}; this is a bug in the suite, please report it"
+        ))
+    }
+}
+
 /// The suite's private ledger fails only through a bug.
 impl From<weir_ledger::LedgerError> for SuiteError {
     fn from(error: weir_ledger::LedgerError) -> Self {
-        Self {
-            code: INTERNAL,
-            message: format!("{error}; this is a bug in the suite, please report it"),
-        }
+        Self::bug(error)
     }
 }
 
@@ -129,6 +142,16 @@ pub(crate) fn kind(error: &PluginError) -> ErrorClass {
     }
 }
 
+/// Whether a verdict says that the transaction is visible.
+pub(crate) fn is_success(verdict: Verdict) -> bool {
+    matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)
+}
+
+/// Whether the answer to a commit says that the transaction is visible.
+pub(crate) fn is_committed(answer: &Result<Verdict, ErrorClass>) -> bool {
+    answer.is_ok_and(is_success)
+}
+
 /// A call of the plugin and its answer, which a case then checks.
 #[derive(Debug)]
 pub(crate) struct PluginReply<T> {
@@ -142,12 +165,8 @@ pub(crate) struct PluginReply<T> {
 impl<T: ShowAnswer> PluginReply<T> {
     /// Requires that the call succeeded. `expected` describes the required answer for the report.
     pub(crate) fn ok(self, expected: &str) -> Checked<T> {
-        let Self {
-            called,
-            answer,
-            log,
-        } = self;
-        answer.map_err(|error| breach(called, expected, error_text(&error), log))
+        self.answer
+            .map_err(|error| breach(self.called, expected, error_text(&error), self.log))
     }
 
     /// Requires an answer that satisfies `holds`, and returns that answer. A report of lost data is
@@ -212,16 +231,11 @@ impl<T: ShowAnswer> PluginReply<T> {
 
     /// Returns the value of a successful call, or else the failed call with its error, unjudged.
     pub(crate) fn or_failed(self) -> Result<T, Box<PluginReply<()>>> {
-        let Self {
-            called,
-            answer,
-            log,
-        } = self;
-        answer.map_err(|error| {
+        self.answer.map_err(|error| {
             Box::new(PluginReply {
-                called,
+                called: self.called,
                 answer: Err(error),
-                log,
+                log: self.log,
             })
         })
     }
@@ -245,19 +259,16 @@ fn breach(called: String, expected: &str, answered: String, log: Vec<String>) ->
 }
 
 fn error_text(error: &PluginError) -> String {
-    match kind(error) {
-        ErrorClass::Unavailable => format!("the error unavailable: {}", error.message()),
-        ErrorClass::Refused => format!("the error refused: {}", error.message()),
-        ErrorClass::BadData => format!("the error bad-data: {}", error.message()),
-        ErrorClass::Conflict => format!("the error conflict: {}", error.message()),
-        ErrorClass::Broken => format!("the error broken: {}", error.message()),
-        ErrorClass::Unknown => format!("an error with the cause unknown: {}", error.message()),
-        ErrorClass::Ended => format!(
-            "a failure outside the contract, {}: {}",
-            error.code(),
-            error.message()
-        ),
-    }
+    let what = match kind(error) {
+        ErrorClass::Unavailable => "the error unavailable",
+        ErrorClass::Refused => "the error refused",
+        ErrorClass::BadData => "the error bad-data",
+        ErrorClass::Conflict => "the error conflict",
+        ErrorClass::Broken => "the error broken",
+        ErrorClass::Unknown => "an error with the cause unknown",
+        ErrorClass::Ended => &format!("a failure outside the contract, {}", error.code()),
+    };
+    format!("{what}: {}", error.message())
 }
 
 /// Describes the value of a successful call for the report.
@@ -313,11 +324,5 @@ impl ShowAnswer for Prepared {
             |count| format!("{count} records"),
         );
         format!("a handle of {} bytes for {records}", self.handle.len())
-    }
-}
-
-impl ShowAnswer for weir_engine::Unordered {
-    fn shown(&self) -> String {
-        "success".to_owned()
     }
 }

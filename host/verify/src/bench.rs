@@ -11,7 +11,6 @@ use weir_config::SinkConfig;
 use weir_config::verify::{Refused, TargetFailure, VerifyConfig};
 use weir_engine::{Plugin, TableFacts, Unordered};
 use weir_pipeline::clock;
-use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Delivery, Lane, Manifest, PipelineId, SinkId};
 use weir_records::schema::Schema;
 use weir_records::{Call, OpenRequest, PluginError, Profile, Role};
@@ -35,6 +34,8 @@ pub(crate) struct TestBench {
     pub(crate) id: SinkId,
     /// The profile that the first probe returned.
     pub(crate) profile: Profile,
+    /// The largest batch that the profile allows.
+    pub(crate) capacity: BatchCapacity,
     pub(crate) samples: Samples,
     pub(crate) target: TargetInspector,
     /// A record that the target refuses, if the user has configured one.
@@ -75,12 +76,8 @@ impl TestBench {
         let samples = Samples::new(&config).await?;
         let mut target =
             TargetInspector::new(&config, Normalizer::new(&samples, config.refused.as_ref()));
-        let internal = |error: weir_protocol::ProtocolError| SuiteError {
-            code: INTERNAL,
-            message: error.to_string(),
-        };
-        let id: SinkId = "sink".parse().map_err(internal)?;
-        let pipeline: PipelineId = "verify".parse().map_err(internal)?;
+        let id: SinkId = "sink".parse().map_err(SuiteError::internal)?;
+        let pipeline: PipelineId = "verify".parse().map_err(SuiteError::internal)?;
         let asked = request(&pipeline, &id, Lane(0), &samples, &config.sink);
         let (prober, plugin) = match samples.schema() {
             Some(schema) => {
@@ -102,41 +99,34 @@ impl TestBench {
             .probe(&asked, &config.sink.grants, &config.sink.limits)
             .await;
         let profile = probed.map_err(|error| not_accepted(&error))?;
-        if samples.largest() > BatchCapacity::of(&profile).bytes {
+        let capacity = BatchCapacity::of(&profile);
+        if samples.largest() > capacity.bytes {
             return Err(SuiteError {
                 code: codes::VERIFY_SAMPLE,
                 message: format!(
                     "the largest record has {} bytes, but the plugin accepts batches of at most \
                      {}; write smaller records under `input`",
                     samples.largest(),
-                    BatchCapacity::of(&profile).bytes
+                    capacity.bytes
                 ),
             });
         }
         if plugin.is_table() && samples.table().is_some() && !target.can_read() {
             target.rows = Some(RowReader::open(&prober, &asked, &config.sink).await?);
         }
-        let VerifyConfig {
-            sink,
-            refused,
-            failures,
-            keeps_missing_fields,
-            forgets_commits,
-            folder,
-            ..
-        } = config;
         Ok(Self {
             plugin,
-            sink,
+            sink: config.sink,
             id,
             profile,
+            capacity,
             samples,
             target,
-            refused,
-            failures,
-            keeps_missing_fields,
-            forgets_commits,
-            folder,
+            refused: config.refused,
+            failures: config.failures,
+            keeps_missing_fields: config.keeps_missing_fields,
+            forgets_commits: config.forgets_commits,
+            folder: config.folder,
             seeds,
             rejection: OnceLock::new(),
             calls: Mutex::default(),
@@ -248,7 +238,7 @@ fn request(
         sink: sink.clone(),
         lane,
         lanes: LANES,
-        input: samples.input().clone(),
+        input: samples.input.clone(),
         config_json: config.config_json.clone(),
         arrival: Default::default(),
     }

@@ -30,7 +30,7 @@ impl Normalizer {
             .unwrap_or_default();
         let columns = samples.table().map(|table| table.compared(&refused));
         Self {
-            input: samples.input().clone(),
+            input: samples.input.clone(),
             columns,
         }
     }

@@ -10,10 +10,10 @@ use weir_pipeline::clock;
 use weir_protocol::Verdict;
 use weir_records::{Batch, Cause};
 
-use crate::answer::{Checked, ErrorClass};
+use crate::answer::{Checked, ErrorClass, is_committed};
 use crate::points::{FaultKind, MAX_POINTS};
 use crate::subject::TestInstance;
-use crate::trial::{BATCHES, PreparedTransaction, RECORDS, Trial, is_conflict};
+use crate::trial::{PreparedTransaction, RECORDS, Trial, is_conflict};
 
 /// The number of batches in an interrupted transaction, and of records in each batch. Two are
 /// needed, because the first may take another code path through the plugin than later ones.
@@ -60,6 +60,20 @@ impl<'t> Interrupter<'t> {
             successor,
             aborted: Vec::new(),
         })
+    }
+
+    /// Runs each scenario with a fault at each of its points. Returns the aborted transactions, which
+    /// a late request may still reach.
+    pub(crate) async fn run(
+        trial: &'t mut Trial,
+        fault_kind: FaultKind,
+        scenarios: &[FaultScenario],
+    ) -> Checked<Vec<Claim>> {
+        let mut interrupter = Self::new(trial, fault_kind).await?;
+        for scenario in scenarios {
+            interrupter.at_each_point(*scenario).await?;
+        }
+        interrupter.end().await
     }
 
     /// Runs a scenario with a fault at each of its points, up to `MAX_POINTS`. Returns the number
@@ -160,12 +174,12 @@ impl<'t> Interrupter<'t> {
         let activity = writer.activity();
         writer.end().await?;
         match written.ready {
-            Some(mut ready) if self.fault_kind != FaultKind::Crash => {
+            Some(ready) if self.fault_kind != FaultKind::Crash => {
                 let expected = "committed, already-committed or lost: the transaction is \
                                 prepared, and its checkpoint has completed";
                 let verdict = self
                     .trial
-                    .verdict(&mut self.successor, &mut ready, expected, |verdict| {
+                    .verdict(&mut self.successor, &ready, expected, |verdict| {
                         verdict != Verdict::Unknown
                     })
                     .await?;
@@ -207,7 +221,7 @@ impl<'t> Interrupter<'t> {
     }
 
     async fn abort(&mut self, fault: Option<Fault>) -> Checked<Activity> {
-        let ready = self.prepared(RECORDS).await?;
+        let ready = self.trial.prepare_in_new_writer(RECORDS).await?;
         let mut committer = self.trial.committer().await?;
         committer.plan(fault);
         let reply = committer.abort(&ready.claim).await?;
@@ -224,7 +238,7 @@ impl<'t> Interrupter<'t> {
     }
 
     async fn commit(&mut self, records: u32, fault: Option<Fault>) -> Checked<Activity> {
-        let mut ready = self.prepared(records).await?;
+        let ready = self.trial.prepare_in_new_writer(records).await?;
         let mut committer = self.trial.committer().await?;
         committer.plan(fault);
         let reply = committer.commit(&ready.claim, &ready.handle).await?;
@@ -232,18 +246,14 @@ impl<'t> Interrupter<'t> {
         committer.end().await?;
         let expected =
             "success or an error, but not lost: it is prepared, and a retry can commit it";
-        let answer = reply.in_time_and(expected, |answer| {
-            *answer != Ok::<_, ErrorClass>(Verdict::Lost)
-        })?;
-        if self.fault_kind != FaultKind::Crash
-            && matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
-        {
-            self.trial.mark_committed(&mut ready);
+        let answer = reply.in_time_and(expected, |answer| *answer != Ok(Verdict::Lost))?;
+        if self.fault_kind != FaultKind::Crash && is_committed(&answer) {
+            self.trial.mark_committed(&ready);
             self.trial
                 .shows_exactly("after the commit succeeded despite the fault")
                 .await?;
         } else {
-            self.trial.commit(&mut self.successor, &mut ready).await?;
+            self.trial.commit(&mut self.successor, &ready).await?;
             self.trial
                 .shows_exactly("after another instance repeated the commit")
                 .await?;
@@ -252,7 +262,7 @@ impl<'t> Interrupter<'t> {
     }
 
     async fn withdrawn_commit(&mut self, fault: Option<Fault>) -> Checked<Activity> {
-        let mut ready = self.prepared(FEW).await?;
+        let ready = self.trial.prepare_in_new_writer(FEW).await?;
         let mut committer = self.trial.committer().await?;
         committer.plan(fault);
         committer
@@ -275,7 +285,7 @@ impl<'t> Interrupter<'t> {
                 )
                 .await?;
         } else {
-            self.trial.commit(&mut self.successor, &mut ready).await?;
+            self.trial.commit(&mut self.successor, &ready).await?;
         }
         Ok(activity)
     }
@@ -313,21 +323,9 @@ impl<'t> Interrupter<'t> {
         Ok(activity)
     }
 
-    async fn prepared(&mut self, records: u32) -> Checked<PreparedTransaction> {
-        let mut writer = self.trial.writer().await?;
-        let batches = self.trial.batches(BATCHES, records);
-        let ready = self.trial.prepare_these(&mut writer, &batches).await?;
-        writer.end().await?;
-        Ok(ready)
-    }
-
     async fn discard(&mut self, claim: Claim) -> Checked {
-        self.trial
-            .abort(
-                &mut self.successor,
-                &claim,
-                "it belongs to no completed checkpoint",
-            )
+        self.successor
+            .must_abort(&claim, "it belongs to no completed checkpoint")
             .await?;
         self.aborted.push(claim);
         Ok(())

@@ -56,6 +56,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
+use tokio::time::Instant;
 use weir_config::verify::VerifyConfig;
 use weir_engine::Plugin;
 use weir_pipeline::clock;
@@ -157,22 +158,25 @@ impl Suite {
         if ended.is_err() {
             trial.clean_up().await;
         }
-        let outcome = outcome(ended, trial.notes())?;
-        Ok(CaseReport {
-            case: case.name.clone(),
-            outcome,
-            took: clock::now().duration_since(began),
-        })
+        report(&case.name, began, ended, trial.notes)
     }
 }
 
-fn outcome(ended: Checked, notes: &[String]) -> Result<Outcome, SuiteError> {
-    match ended {
-        Ok(()) => Ok(Outcome::Passed {
-            notes: notes.to_vec(),
-        }),
-        Err(CaseExit::Breach(breach)) => Ok(Outcome::Failed(breach)),
-        Err(CaseExit::NotApplicable(reason)) => Ok(Outcome::NotApplicable { reason }),
-        Err(CaseExit::SuiteError(error)) => Err(error),
-    }
+fn report(
+    case: &str,
+    began: Instant,
+    ended: Checked,
+    notes: Vec<String>,
+) -> Result<CaseReport, SuiteError> {
+    let outcome = match ended {
+        Ok(()) => Outcome::Passed { notes },
+        Err(CaseExit::Breach(breach)) => Outcome::Failed(breach),
+        Err(CaseExit::NotApplicable(reason)) => Outcome::NotApplicable { reason },
+        Err(CaseExit::SuiteError(error)) => return Err(error),
+    };
+    Ok(CaseReport {
+        case: case.to_owned(),
+        outcome,
+        took: clock::now() - began,
+    })
 }

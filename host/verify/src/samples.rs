@@ -5,12 +5,9 @@ use std::sync::Arc;
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_config::verify::VerifyConfig;
 use weir_formats::json;
-use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Positions, SplitId};
 use weir_records::schema::{self, Schema};
-use weir_records::source::{
-    BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, Source as _, SourceError,
-};
+use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, Source as _};
 use weir_records::{Batch, Column, Format, Framing, HeaderColumns, Input, Profile};
 use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfig};
 
@@ -27,9 +24,9 @@ const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
 /// The test records of a run. The same split and record number always give the same record.
 #[derive(Debug)]
 pub(crate) struct Samples {
-    input: Input,
+    pub(crate) input: Input,
     records: Vec<Bytes>,
-    are_generated: bool,
+    pub(crate) are_generated: bool,
     schema: Option<Arc<Schema>>,
     /// The generator of rows, if the records are JSON and the config has `types`.
     table: Option<Arc<RowGenerator>>,
@@ -103,14 +100,6 @@ impl Samples {
 
     pub(crate) fn table(&self) -> Option<&Arc<RowGenerator>> {
         self.table.as_ref()
-    }
-
-    pub(crate) fn are_generated(&self) -> bool {
-        self.are_generated
-    }
-
-    pub(crate) fn input(&self) -> &Input {
-        &self.input
     }
 
     /// The size of the largest record in bytes, including its line feed.
@@ -268,7 +257,7 @@ fn column(values: impl Iterator<Item = Vec<u8>>) -> Column {
 
 /// Generates orders of a shop, with the source `generate`.
 async fn orders(format: GenerateFormat) -> Result<(Input, Vec<Bytes>), SuiteError> {
-    let failed = |error: SourceError| internal(error.to_string());
+    let failed = SuiteError::internal;
     let mut source =
         GenerateSource::new(GenerateSourceConfig::new(Some(GENERATED_RECORDS), format));
     let input = source.prepare().await.map_err(failed)?;
@@ -310,11 +299,4 @@ fn numbered(format: Format) -> Vec<Bytes> {
             )
         })
         .collect()
-}
-
-fn internal(message: String) -> SuiteError {
-    SuiteError {
-        code: INTERNAL,
-        message,
-    }
 }

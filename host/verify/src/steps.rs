@@ -14,7 +14,7 @@ use weir_records::Input;
 
 use crate::answer::{CaseExit, Checked};
 use crate::codes;
-use crate::{CaseReport, SuiteError, Unchecked, outcome, samples, unchecked};
+use crate::{CaseReport, SuiteError, Unchecked, report, samples, unchecked};
 
 pub use cases::{Case, all};
 
@@ -37,13 +37,7 @@ pub struct Suite {
 impl Suite {
     /// Creates the suite, if the step opens with the config.
     pub async fn new(plugin: StepPlugin, config: VerifyStepConfig) -> Result<Self, SuiteError> {
-        let VerifyStepConfig {
-            config_json,
-            limits,
-            input,
-            samples,
-        } = config;
-        let (input, samples) = samples::or_generated(input, samples).await?;
+        let (input, samples) = samples::or_generated(config.input, config.samples).await?;
         let samples = samples
             .iter()
             .cycle()
@@ -54,8 +48,8 @@ impl Suite {
             pipeline: "verify".to_owned(),
             name: plugin.name().to_owned(),
             is_filter: false,
-            config_json,
-            limits,
+            config_json: config.config_json,
+            limits: config.limits,
         };
         let output = plugin
             .check(&setup, &input)
@@ -84,12 +78,7 @@ impl Suite {
     /// Runs a case, in instances of its own.
     pub async fn run(&self, case: &Case) -> Result<CaseReport, SuiteError> {
         let began = clock::now();
-        let outcome = outcome((case.run)(self).await, &[])?;
-        Ok(CaseReport {
-            case: case.name.clone(),
-            outcome,
-            took: clock::now().duration_since(began),
-        })
+        report(&case.name, began, (case.run)(self).await, Vec::new())
     }
 
     async fn open(&self) -> Checked<OpenStep> {

@@ -7,11 +7,11 @@ use std::time::Duration;
 use weir_engine::{Activity, Fault, Unordered};
 use weir_ledger::Claim;
 use weir_pipeline::clock;
-use weir_protocol::{Label, Verdict};
+use weir_protocol::Verdict;
 use weir_records::schema::Schema;
 use weir_records::{Batch, Call, Cause, PluginError, Prepared, Profile, Rejection, SendCall, Size};
 
-use crate::answer::{Checked, PluginReply};
+use crate::answer::{CaseExit, Checked, PluginReply};
 use crate::bench::TestBench;
 use crate::journal::Journal;
 use crate::trial::{PreparedTransaction, TestPart};
@@ -20,6 +20,22 @@ use crate::trial::{PreparedTransaction, TestPart};
 const MAX_ATTEMPTS: u32 = 20;
 /// The pause before a call that answered `unavailable` is retried.
 const PAUSE: Duration = Duration::from_millis(250);
+
+/// Counts the attempts of one call.
+#[derive(Default)]
+struct Retries(u32);
+
+impl Retries {
+    /// Returns whether another attempt follows, after the pause before it.
+    async fn wait(&mut self, is_unavailable: bool) -> bool {
+        self.0 += 1;
+        let tries_again = is_unavailable && self.0 < MAX_ATTEMPTS;
+        if tries_again {
+            clock::sleep(PAUSE).await;
+        }
+        tries_again
+    }
+}
 
 /// An open plugin instance that a case calls.
 pub(crate) struct TestInstance {
@@ -92,7 +108,7 @@ impl TestInstance {
     pub(crate) async fn begin(&mut self, claim: &Claim) -> PluginReply<()> {
         self.announce(Vec::from_iter(self.bench.samples.schema().cloned()));
         self.given = Size::default();
-        let called = self.called(Call::Begin, &claim.transaction().label);
+        let called = self.called(Call::Begin, claim);
         let answer = self
             .bench
             .timed(
@@ -109,28 +125,22 @@ impl TestInstance {
         claim: &Claim,
         batch: &Batch,
     ) -> PluginReply<Vec<Rejection>> {
-        let about = format!(
-            "{} with {} records in {} bytes",
-            claim.transaction().label,
+        let transaction = claim.transaction();
+        let called = format!(
+            "invoke of {} with {} records in {} bytes in {}",
+            transaction.label,
             batch.count,
-            batch.bytes.len()
+            batch.bytes.len(),
+            self.name
         );
-        let called = format!("invoke of {about} in {}", self.name);
-        let answer = self
-            .bench
-            .timed(
-                Call::Invoke,
-                &called,
-                self.instance.invoke(claim.transaction(), batch),
-            )
-            .await;
-        self.journal
-            .offer(&claim.transaction().label, batch, &answer);
+        let call = self.instance.invoke(transaction, batch);
+        let answer = self.bench.timed(Call::Invoke, &called, call).await;
+        self.journal.offer(&transaction.label, batch, &answer);
         self.reply(called, answer)
     }
 
     pub(crate) async fn precommit(&mut self, claim: &Claim) -> PluginReply<Prepared> {
-        let called = self.called(Call::Precommit, &claim.transaction().label);
+        let called = self.called(Call::Precommit, claim);
         let answer = self
             .bench
             .timed(
@@ -149,7 +159,7 @@ impl TestInstance {
         handle: &[u8],
     ) -> Checked<PluginReply<Verdict>> {
         let permit = claim.to_commit(&self.format, handle)?;
-        let called = self.called(Call::Commit, &claim.transaction().label);
+        let called = self.called(Call::Commit, claim);
         let answer = self
             .bench
             .timed(Call::Commit, &called, self.instance.commit(permit))
@@ -171,24 +181,23 @@ impl TestInstance {
             .map(|ready| ready.claim.transaction().label.as_str())
             .collect();
         let called = format!("commit-all of {} in {}", labels.join(" and "), self.name);
-        let mut tries = 1..MAX_ATTEMPTS;
+        let mut retries = Retries::default();
         loop {
             let answer = self
                 .bench
                 .timed(Call::Commit, &called, self.instance.commit_all(&permits))
                 .await;
             let reply = self.reply(called.clone(), answer);
-            if !reply.is_unavailable() || tries.next().is_none() {
+            if !retries.wait(reply.is_unavailable()).await {
                 return Ok(reply);
             }
-            clock::sleep(PAUSE).await;
         }
     }
 
     /// Calls `abort` once, without a retry.
     pub(crate) async fn abort(&mut self, claim: &Claim) -> Checked<PluginReply<()>> {
         let permit = claim.to_abort()?;
-        let called = self.called(Call::Abort, &claim.transaction().label);
+        let called = self.called(Call::Abort, claim);
         let answer = self
             .bench
             .timed(Call::Abort, &called, self.instance.abort(&permit))
@@ -199,31 +208,33 @@ impl TestInstance {
     /// Calls `commit`, and retries on `unavailable`.
     pub(crate) async fn commit_with_retries(
         &mut self,
-        claim: &Claim,
-        handle: &[u8],
+        ready: &PreparedTransaction,
     ) -> Checked<PluginReply<Verdict>> {
-        let mut reply = self.commit(claim, handle).await?;
-        for _ in 1..MAX_ATTEMPTS {
-            if !reply.is_unavailable() {
-                break;
+        let mut retries = Retries::default();
+        loop {
+            let reply = self.commit(&ready.claim, &ready.handle).await?;
+            if !retries.wait(reply.is_unavailable()).await {
+                return Ok(reply);
             }
-            clock::sleep(PAUSE).await;
-            reply = self.commit(claim, handle).await?;
         }
-        Ok(reply)
     }
 
     /// Calls `abort`, and retries on `unavailable`.
     pub(crate) async fn abort_with_retries(&mut self, claim: &Claim) -> Checked<PluginReply<()>> {
-        let mut reply = self.abort(claim).await?;
-        for _ in 1..MAX_ATTEMPTS {
-            if !reply.is_unavailable() {
-                break;
+        let mut retries = Retries::default();
+        loop {
+            let reply = self.abort(claim).await?;
+            if !retries.wait(reply.is_unavailable()).await {
+                return Ok(reply);
             }
-            clock::sleep(PAUSE).await;
-            reply = self.abort(claim).await?;
         }
-        Ok(reply)
+    }
+
+    /// Aborts an undecided transaction, retries on `unavailable`, and requires a success.
+    pub(crate) async fn must_abort(&mut self, claim: &Claim, why: &str) -> Checked {
+        self.abort_with_retries(claim)
+            .await?
+            .ok(&format!("success: {why}"))
     }
 
     /// Calls `send` once, without a retry. After a success, the target must show the part.
@@ -241,7 +252,7 @@ impl TestInstance {
             .or((!is_new).then(|| clock::now() - part.made));
         let call = SendCall {
             key: &key,
-            input: self.bench.samples.input(),
+            input: &self.bench.samples.input,
             part: &part.runs,
             sent_before,
             has_first_rules: false,
@@ -262,15 +273,13 @@ impl TestInstance {
 
     /// Calls `send`, and retries on `unavailable`.
     pub(crate) async fn send_with_retries(&mut self, part: &TestPart) -> PluginReply<()> {
-        let mut reply = self.send(part).await;
-        for _ in 1..MAX_ATTEMPTS {
-            if !reply.is_unavailable() {
-                break;
+        let mut retries = Retries::default();
+        loop {
+            let reply = self.send(part).await;
+            if !retries.wait(reply.is_unavailable()).await {
+                return reply;
             }
-            clock::sleep(PAUSE).await;
-            reply = self.send(part).await;
         }
-        reply
     }
 
     /// Calls `send`, retries on `unavailable`, and requires a success.
@@ -330,34 +339,32 @@ impl TestInstance {
              not rejected"
         );
         let counted = |prepared: &Prepared| prepared.records.is_none_or(|count| count == records);
-        let holds = matches!(&reply.answer, Ok(prepared) if counted(prepared));
-        let handle = reply
-            .answer
-            .as_ref()
-            .map(|prepared| prepared.handle.clone())
-            .unwrap_or_default();
-        reply.must(&expected, |_| holds)?;
-        Ok(PreparedTransaction::new(claim, handle))
+        let answer = reply.is(&expected, |answer| answer.as_ref().is_ok_and(counted))?;
+        Ok(PreparedTransaction::new(
+            claim,
+            answer.map_or_default(|prepared| prepared.handle),
+        ))
+    }
+
+    /// Writes these batches as the transaction of `claim`, and prepares it.
+    pub(crate) async fn prepare(
+        &mut self,
+        claim: &Claim,
+        batches: &[Batch],
+    ) -> Checked<PreparedTransaction> {
+        let taken = self.write(claim, batches).await?;
+        self.prepared(claim, taken).await
     }
 
     /// Ends the instance without another call, as a crash would.
     pub(crate) async fn end(self) -> Checked {
         let called = format!("the end of {}", self.name);
-        let answer = self.instance.close().await;
-        let log = answer
-            .as_ref()
-            .err()
-            .map(|error: &PluginError| error.log().to_vec())
-            .unwrap_or_default();
-        PluginReply {
-            called,
-            answer,
-            log,
-        }
-        .ok("its pending local operations end")
+        let closed = self.instance.close().await;
+        closed.map_err(|error| CaseExit::failed(called, "its pending local operations end", &error))
     }
 
-    fn called(&self, call: Call, label: &Label) -> String {
+    fn called(&self, call: Call, claim: &Claim) -> String {
+        let label = &claim.transaction().label;
         format!("{call} of {label} in {}", self.name)
     }
 

@@ -87,8 +87,8 @@ fn config(format: Format, samples: &[&str]) -> VerifyConfig {
 async fn records_are_made_up_for_every_format() {
     for format in [Format::Opaque, Format::Lines, Format::Json, Format::Csv] {
         let samples = Samples::new(&config(format, &[])).await.unwrap();
-        assert_eq!(samples.input().format, format);
-        assert_eq!(samples.input().columns.is_empty(), format != Format::Csv);
+        assert_eq!(samples.input.format, format);
+        assert_eq!(samples.input.columns.is_empty(), format != Format::Csv);
         let split = SplitId::try_from("split".to_owned()).unwrap();
         let distinct: BTreeSet<_> = (0..1_000)
             .map(|number| samples.record(&split, number))

@@ -9,14 +9,12 @@ use std::time::Duration;
 
 use weir_ledger::{Claim, Rights};
 use weir_pipeline::clock;
-use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Lane, LedgerId, PipelineId, SplitId, Verdict};
 use weir_records::{Batch, Bounds, Framing, Guarantee, Role, Size};
 
-use crate::answer::{CaseExit, Checked, ErrorClass, PluginReply, SuiteError};
+use crate::answer::{CaseExit, Checked, ErrorClass, SuiteError, is_success};
 use crate::bench::TestBench;
 use crate::journal::Journal;
-use crate::samples::BatchCapacity;
 use crate::subject::TestInstance;
 use crate::table::RowGenerator;
 use crate::target::{PUBLISH_LIMIT, TargetView};
@@ -56,7 +54,7 @@ pub(crate) struct Trial {
     opened: u32,
     /// The transactions of the case that may be open, so that they can be aborted if it fails.
     claims: Vec<Claim>,
-    notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
 /// A prepared transaction.
@@ -64,8 +62,6 @@ pub(crate) struct Trial {
 pub(crate) struct PreparedTransaction {
     pub(crate) claim: Claim,
     pub(crate) handle: Vec<u8>,
-    /// Whether the journal already lists this transaction as committed.
-    is_committed: bool,
 }
 
 impl PreparedTransaction {
@@ -73,7 +69,6 @@ impl PreparedTransaction {
         Self {
             claim: claim.clone(),
             handle,
-            is_committed: false,
         }
     }
 }
@@ -116,10 +111,6 @@ impl Trial {
         self.notes.push(note.into());
     }
 
-    pub(crate) fn notes(&self) -> &[String] {
-        &self.notes
-    }
-
     /// Skips the case if the sink has no transactions.
     pub(crate) fn needs_transactions(&self) -> Checked {
         match self.guarantee() {
@@ -157,14 +148,14 @@ impl Trial {
         )
     }
 
-    /// Returns the generator of upserts and deletes. Skips the case if the config has no `types`
-    /// with a key, or if the suite cannot inspect the target.
-    pub(crate) fn copy(&self) -> Checked<Arc<RowGenerator>> {
+    /// Skips the case if the config has no `types` with a key, or if the suite cannot inspect the
+    /// target.
+    pub(crate) fn needs_copy(&self) -> Checked {
         self.needs_inspection()?;
-        self.bench.samples.copy().cloned().map_or_else(
-            || CaseExit::not_applicable("the config has no `types` with a primary key"),
-            Ok,
-        )
+        if self.bench.samples.copy().is_none() {
+            return CaseExit::not_applicable("the config has no `types` with a primary key");
+        }
+        Ok(())
     }
 
     /// Skips the case without a `count` or a `read` command.
@@ -186,17 +177,9 @@ impl Trial {
         self.opened += 1;
         let name = format!("{} {}", role.as_str(), self.opened);
         let answer = self.bench.open(&self.pipeline, role, lane).await;
-        let log = answer
-            .as_ref()
-            .err()
-            .map(|error| error.log().to_vec())
-            .unwrap_or_default();
-        let reply = PluginReply {
-            called: format!("open of {name}"),
-            answer,
-            log,
-        };
-        let instance = reply.ok("success: a probe was opened under the same config")?;
+        let expected = "success: a probe was opened under the same config";
+        let instance = answer
+            .map_err(|error| CaseExit::failed(format!("open of {name}"), expected, &error))?;
         Ok(TestInstance::new(
             instance,
             self.bench.clone(),
@@ -258,7 +241,7 @@ impl Trial {
 
     /// A batch of the next `records` records, or of fewer if the profile's limits require that.
     pub(crate) fn batch(&mut self, records: u32, framing: Framing) -> Batch {
-        let capacity = BatchCapacity::of(&self.bench.profile);
+        let capacity = self.bench.capacity;
         let batch =
             self.bench
                 .samples
@@ -276,7 +259,7 @@ impl Trial {
         } else {
             self.waits_of_an_epoch().await?
         };
-        let full = BatchCapacity::of(&self.bench.profile).records;
+        let full = self.bench.capacity.records;
         Ok(if waits < PROBE_RECORDS {
             full
         } else {
@@ -292,9 +275,9 @@ impl Trial {
         let mut committer = self.committer().await?;
         let probe = self.batches(1, PROBE_RECORDS);
         writer.plan(None);
-        let mut ready = self.prepare_these(&mut writer, &probe).await?;
+        let ready = self.prepare_these(&mut writer, &probe).await?;
         let waits = writer.activity().answers;
-        self.commit(&mut committer, &mut ready).await?;
+        self.commit(&mut committer, &ready).await?;
         writer.end().await?;
         committer.end().await?;
         Ok(waits)
@@ -322,70 +305,62 @@ impl Trial {
         writer: &mut TestInstance,
         batches: &[Batch],
     ) -> Checked<PreparedTransaction> {
-        let claim = self.claim()?;
-        let taken = writer.write(&claim, batches).await?;
-        writer.prepared(&claim, taken).await
+        writer.prepare(&self.claim()?, batches).await
+    }
+
+    /// Prepares a transaction with `records` new records in each batch, in a writer that then ends.
+    pub(crate) async fn prepare_in_new_writer(
+        &mut self,
+        records: u32,
+    ) -> Checked<PreparedTransaction> {
+        let mut writer = self.writer().await?;
+        let batches = self.batches(BATCHES, records);
+        let ready = self.prepare_these(&mut writer, &batches).await?;
+        writer.end().await?;
+        Ok(ready)
+    }
+
+    /// Commits these transactions one by one, in a committer that then ends.
+    pub(crate) async fn commit_in_new_committer(&mut self, all: &[PreparedTransaction]) -> Checked {
+        let mut committer = self.committer().await?;
+        for ready in all {
+            self.commit(&mut committer, ready).await?;
+        }
+        committer.end().await
     }
 
     /// Commits a prepared transaction. Retries on `unavailable`, as a host does.
     pub(crate) async fn commit(
         &mut self,
         committer: &mut TestInstance,
-        ready: &mut PreparedTransaction,
+        ready: &PreparedTransaction,
     ) -> Checked<Verdict> {
         let expected = "committed or already-committed: the transaction is prepared, and its \
                         checkpoint has completed";
-        self.verdict(committer, ready, expected, |verdict| {
-            matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)
-        })
-        .await
+        self.verdict(committer, ready, expected, is_success).await
     }
 
     /// Commits a prepared transaction with retries, and requires a verdict that satisfies `holds`.
     pub(crate) async fn verdict(
         &mut self,
         committer: &mut TestInstance,
-        ready: &mut PreparedTransaction,
+        ready: &PreparedTransaction,
         expected: &str,
         holds: impl Fn(Verdict) -> bool,
     ) -> Checked<Verdict> {
-        let reply = committer
-            .commit_with_retries(&ready.claim, &ready.handle)
-            .await?;
-        let answer = reply.is(
-            expected,
-            |answer| matches!(answer, Ok(verdict) if holds(*verdict)),
-        )?;
-        match answer {
-            Ok(verdict) => {
-                if matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted) {
-                    self.mark_committed(ready);
-                }
-                Ok(verdict)
-            }
-            Err(_) => Err(bug("an error was taken for a verdict")),
+        let reply = committer.commit_with_retries(ready).await?;
+        let answer = reply.is(expected, |answer| answer.is_ok_and(holds))?;
+        let verdict = answer.map_err(|_| SuiteError::bug("an error was taken for a verdict"))?;
+        if is_success(verdict) {
+            self.mark_committed(ready);
         }
+        Ok(verdict)
     }
 
     /// Marks a transaction as committed in the journal, so that the target must show its records.
-    pub(crate) fn mark_committed(&mut self, ready: &mut PreparedTransaction) {
-        if !std::mem::replace(&mut ready.is_committed, true) {
-            self.journal
-                .commit(ready.claim.transaction().label.as_str());
-        }
-    }
-
-    /// Aborts an undecided transaction. Retries on `unavailable`, as a host does.
-    pub(crate) async fn abort(
-        &mut self,
-        subject: &mut TestInstance,
-        claim: &Claim,
-        what: &str,
-    ) -> Checked {
-        subject
-            .abort_with_retries(claim)
-            .await?
-            .ok(&format!("success: {what}"))
+    pub(crate) fn mark_committed(&mut self, ready: &PreparedTransaction) {
+        self.journal
+            .commit(ready.claim.transaction().label.as_str());
     }
 
     /// Writes, prepares and commits an ordinary epoch.
@@ -394,15 +369,23 @@ impl Trial {
         writer: &mut TestInstance,
         committer: &mut TestInstance,
     ) -> Checked {
-        let mut ready = self.prepare(writer).await?;
-        self.commit(committer, &mut ready).await.map(drop)
+        let ready = self.prepare(writer).await?;
+        self.commit(committer, &ready).await.map(drop)
     }
 
     /// Checks that new instances can still write and commit an epoch.
     pub(crate) async fn prepare_and_commit_in_new_instances(&mut self) -> Checked {
+        let batches = self.batches(BATCHES, RECORDS);
+        self.commit_in_new_instances(&batches).await
+    }
+
+    /// Writes and commits these batches as one epoch, in a writer and a committer that are open at
+    /// the same time.
+    async fn commit_in_new_instances(&mut self, batches: &[Batch]) -> Checked {
         let mut writer = self.writer().await?;
         let mut committer = self.committer().await?;
-        self.prepare_and_commit(&mut writer, &mut committer).await?;
+        let ready = self.prepare_these(&mut writer, batches).await?;
+        self.commit(&mut committer, &ready).await?;
         writer.end().await?;
         committer.end().await
     }
@@ -410,12 +393,9 @@ impl Trial {
     /// Aborts a transaction in a new instance.
     pub(crate) async fn discard(&mut self, claim: &Claim) -> Checked {
         let mut committer = self.committer().await?;
-        self.abort(
-            &mut committer,
-            claim,
-            "it belongs to no completed checkpoint",
-        )
-        .await?;
+        committer
+            .must_abort(claim, "it belongs to no completed checkpoint")
+            .await?;
         committer.end().await
     }
 
@@ -439,12 +419,7 @@ impl Trial {
         if self.guarantee() != Guarantee::Idempotent || batches.is_empty() {
             return Ok(());
         }
-        let mut writer = self.writer().await?;
-        let mut committer = self.committer().await?;
-        let mut ready = self.prepare_these(&mut writer, &batches).await?;
-        self.commit(&mut committer, &mut ready).await?;
-        writer.end().await?;
-        committer.end().await
+        self.commit_in_new_instances(&batches).await
     }
 
     /// Ends a case: replays aborted records if needed, and checks the target a last time. The next
@@ -480,10 +455,7 @@ impl Trial {
 }
 
 fn rights(bench: &TestBench, pipeline: &str) -> Result<(PipelineId, Rights), SuiteError> {
-    let pipeline: PipelineId = pipeline.parse().map_err(|error| SuiteError {
-        code: INTERNAL,
-        message: format!("{error}"),
-    })?;
+    let pipeline: PipelineId = pipeline.parse().map_err(SuiteError::internal)?;
     let rights = Rights::new(
         LedgerId::from_random(random()?),
         pipeline.clone(),
@@ -493,26 +465,18 @@ fn rights(bench: &TestBench, pipeline: &str) -> Result<(PipelineId, Rights), Sui
 }
 
 fn split(name: String) -> Result<SplitId, SuiteError> {
-    SplitId::try_from(name).map_err(|error| SuiteError {
-        code: INTERNAL,
-        message: error.to_string(),
-    })
+    SplitId::try_from(name).map_err(SuiteError::internal)
 }
 
 pub(crate) fn random<const N: usize>() -> Result<[u8; N], SuiteError> {
     let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map_err(|error| SuiteError {
-        code: INTERNAL,
-        message: format!("no randomness: {error}"),
-    })?;
+    getrandom::fill(&mut bytes)
+        .map_err(|error| SuiteError::internal(format!("no randomness: {error}")))?;
     Ok(bytes)
 }
 
 pub(crate) fn bug(what: &str) -> CaseExit {
-    CaseExit::SuiteError(SuiteError {
-        code: INTERNAL,
-        message: format!("{what}; this is a bug in the suite, please report it"),
-    })
+    SuiteError::bug(what).into()
 }
 
 /// Whether an answer is the contract's error `conflict`.

@@ -72,12 +72,8 @@ fn of_type(kind: &Type, written: &str) -> Option<String> {
             .filter(|float| is_as_written(*float, &text))
             .map(|float| float.to_string()),
         Type::String => Some(format!("{text:?}")),
-        Type::Bytes => hex(text.strip_prefix("\\x"))
-            .or_else(|| BASE64.decode(text.as_bytes()).ok())
-            .map(|bytes| format!("{bytes:?}")),
-        Type::HexBytes => hex(Some(text.trim_start_matches("\\x")))
-            .or_else(|| BASE64.decode(text.as_bytes()).ok())
-            .map(|bytes| format!("{bytes:?}")),
+        Type::Bytes => bytes(text.strip_prefix("\\x"), &text),
+        Type::HexBytes => bytes(Some(text.trim_start_matches("\\x")), &text),
         Type::Uuid => Some(text.to_ascii_lowercase()),
         Type::Json => json::check(text.as_bytes(), json::Depth::Any)
             .ok()
@@ -117,8 +113,12 @@ fn is_as_written(float: f64, text: &str) -> bool {
     float.is_finite() || !text.contains(|letter: char| letter.is_ascii_digit())
 }
 
-fn hex(digits: Option<&str>) -> Option<Vec<u8>> {
-    HEXLOWER_PERMISSIVE.decode(digits?.as_bytes()).ok()
+/// The normalized form of bytes that are given as hexadecimal `digits`, or else as `base64`.
+fn bytes(digits: Option<&str>, base64: &str) -> Option<String> {
+    let bytes = digits
+        .and_then(|digits| HEXLOWER_PERMISSIVE.decode(digits.as_bytes()).ok())
+        .or_else(|| BASE64.decode(base64.as_bytes()).ok())?;
+    Some(format!("{bytes:?}"))
 }
 
 /// The normalized form of a date or time. A time without a zone counts as UTC, a date as its

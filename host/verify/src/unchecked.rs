@@ -137,7 +137,7 @@ pub(super) fn of(bench: &TestBench) -> Vec<Unchecked> {
     });
     rejected
         .into_iter()
-        .chain([other_formats(bench.samples.input().format)])
+        .chain([other_formats(bench.samples.input.format)])
         .chain(undescribed_failures(bench))
         .chain(
             rows.into_iter()

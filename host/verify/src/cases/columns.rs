@@ -1,30 +1,31 @@
 //! Cases for sinks that get typed rows. Each value must arrive unchanged, or the plugin must report
 //! that it has not taken the value.
 
-use bytes::Bytes;
-use weir_records::Batch;
-use weir_records::schema::{Column, Type};
+use weir_records::schema::Type;
 
 use super::values::AWKWARD;
 use crate::answer::Checked;
 use crate::table::values::{self, EdgeValue};
-use crate::table::{RowGenerator, TestRow};
-use crate::trial::{OfferOutcome, Trial};
+use crate::trial::Trial;
 
 pub(super) async fn a_table_takes_a_new_column_or_says_why_not(trial: &mut Trial) -> Checked {
     let table = trial.table()?;
     let column = values::new_column();
     let [untouched, updated, new] = [(); 3].map(|()| table.new_number());
     let inserts = [untouched, updated].map(|number| table.upsert(number, 0).bytes());
-    let inserts = trial.batches_of(&inserts);
     trial.apply(&inserts).await?;
     trial.shows_exactly("before the new column").await?;
     let rows = [updated, new].map(|number| {
         table
             .upsert(number, 1)
             .with(&column.name, values::ordinary(&column, number))
+            .bytes()
     });
-    if let Some(reason) = offer(trial, &table, &column, rows).await?.objection() {
+    if let Some(reason) = trial
+        .offer_with_column(&table, &column, &rows)
+        .await?
+        .objection()
+    {
         trial.bench.skip(
             "rows with a new column",
             format!("the plugin did not accept them: {reason}"),
@@ -82,7 +83,8 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
         let row = table
             .upsert(table.new_number(), 0)
             .with(&column.name, value);
-        let outcome = offer(trial, &table, &column, [row])
+        let outcome = trial
+            .offer_with_column(&table, &column, &[row.bytes()])
             .await
             .map_err(|exit| exit.after(&format!("the suite wrote {what}")))?;
         if is_valid && let Some(reason) = outcome.objection() {
@@ -104,24 +106,4 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
         );
     }
     Ok(())
-}
-
-/// Writes `rows` in one epoch, under a schema that includes `column`.
-async fn offer(
-    trial: &mut Trial,
-    table: &RowGenerator,
-    column: &Column,
-    rows: impl IntoIterator<Item = TestRow>,
-) -> Checked<OfferOutcome> {
-    let with_column = |batch| Batch {
-        schema: Some(table.schema_with(column)),
-        ..batch
-    };
-    let records: Vec<Bytes> = rows.into_iter().map(|row| row.bytes()).collect();
-    let batches: Vec<Batch> = trial
-        .batches_of(&records)
-        .into_iter()
-        .map(with_column)
-        .collect();
-    Ok(trial.offer(&batches).await?.outcome)
 }

@@ -22,10 +22,7 @@ pub(super) async fn an_instance_that_dies_before_the_decision_leaves_nothing_tha
     for invokes in 0..=BATCHES {
         left.push(after_invokes(trial, invokes).await?);
     }
-    let mut writer = trial.writer().await?;
-    let ready = trial.prepare(&mut writer).await?;
-    writer.end().await?;
-    left.push(ready.claim);
+    left.push(trial.prepare_in_new_writer(RECORDS).await?.claim);
     sweep(trial, &left).await
 }
 
@@ -50,9 +47,8 @@ async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
 pub(crate) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
     let mut committer = trial.committer().await?;
     for claim in left {
-        trial
-            .abort(
-                &mut committer,
+        committer
+            .must_abort(
                 claim,
                 "its writer died, and it belongs to no completed checkpoint",
             )
@@ -60,12 +56,8 @@ pub(crate) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
     }
     trial.wait_for_requests().await;
     for claim in left {
-        trial
-            .abort(
-                &mut committer,
-                claim,
-                "it was aborted before, and its writer is long gone",
-            )
+        committer
+            .must_abort(claim, "it was aborted before, and its writer is long gone")
             .await?;
     }
     committer.end().await?;
@@ -89,10 +81,8 @@ pub(super) async fn a_dropped_answer_before_the_decision_loses_and_doubles_nothi
 
 async fn before_the_decision(trial: &mut Trial, fault_kind: FaultKind) -> Checked {
     trial.needs_transactions()?;
-    let mut interrupter = Interrupter::new(trial, fault_kind).await?;
-    interrupter.at_each_point(FaultScenario::Writing).await?;
-    interrupter.at_each_point(FaultScenario::Abort).await?;
-    let left = interrupter.end().await?;
+    let scenarios = [FaultScenario::Writing, FaultScenario::Abort];
+    let left = Interrupter::run(trial, fault_kind, &scenarios).await?;
     sweep(trial, &left).await
 }
 
@@ -106,10 +96,8 @@ pub(super) async fn a_prepared_transaction_outlives_every_instance(trial: &mut T
     // A committer dies before its first call.
     trial.committer().await?.end().await?;
     trial.wait_for_requests().await;
-    for ready in &mut prepared {
-        let mut committer = trial.committer().await?;
-        trial.commit(&mut committer, ready).await?;
-        committer.end().await?;
+    for ready in prepared {
+        trial.commit_in_new_committer(&[ready]).await?;
     }
     trial.prepare_and_commit_in_new_instances().await
 }
@@ -136,9 +124,9 @@ pub(super) async fn a_commit_whose_answer_was_lost_is_settled_by_another_instanc
 pub(super) async fn a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried(
     trial: &mut Trial,
 ) -> Checked {
-    let mut interrupter = Interrupter::new(trial, FaultKind::DroppedAnswer).await?;
-    interrupter.at_each_point(FaultScenario::Commit).await?;
-    interrupter.end().await.map(drop)
+    Interrupter::run(trial, FaultKind::DroppedAnswer, &[FaultScenario::Commit])
+        .await
+        .map(drop)
 }
 
 pub(super) async fn an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves_nothing(
@@ -146,9 +134,7 @@ pub(super) async fn an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves
 ) -> Checked {
     trial.needs_transactions()?;
     trial.needs_inspection()?;
-    let mut interrupter = Interrupter::new(trial, FaultKind::Crash).await?;
-    interrupter
-        .at_each_point(FaultScenario::WithdrawnCommit)
-        .await?;
-    interrupter.end().await.map(drop)
+    Interrupter::run(trial, FaultKind::Crash, &[FaultScenario::WithdrawnCommit])
+        .await
+        .map(drop)
 }

@@ -7,6 +7,7 @@ use weir_protocol::Lane;
 use weir_records::{Call, PluginError, Profile, Role};
 
 use crate::answer::{CaseExit, Checked};
+use crate::bench::LANES;
 use crate::target::{FolderSnapshot, writable};
 use crate::trial::Trial;
 
@@ -53,11 +54,12 @@ pub(crate) fn sound_schema(schema: &serde_json::Value) -> Checked {
             format!("at `{}`: {error}", error.instance_path()),
         );
     }
-    let kind = schema.get("type").and_then(serde_json::Value::as_str);
-    if kind.is_some_and(|kind| kind != "object") {
+    if let Some(kind) = schema.get("type").and_then(serde_json::Value::as_str)
+        && kind != "object"
+    {
         return broken(
             "a config-schema of an object",
-            format!("one of type {}", kind.unwrap_or_default()),
+            format!("one of type {kind}"),
         );
     }
     Ok(())
@@ -110,16 +112,12 @@ pub(super) async fn every_instance_names_the_same_target(trial: &mut Trial) -> C
     let wanted = about_target(&trial.bench.profile);
     // A host opens no writer of a deferred sink.
     let writers = if trial.bench.plugin.is_deferred() {
-        Vec::new()
+        0
     } else {
-        vec![(Role::Writer, Lane(0)), (Role::Writer, Lane(1))]
+        LANES
     };
-    for (role, lane) in [
-        writers,
-        vec![(Role::Committer, Lane(0)), (Role::Probe, Lane(0))],
-    ]
-    .concat()
-    {
+    let writers = (0..writers).map(|lane| (Role::Writer, Lane(lane)));
+    for (role, lane) in writers.chain([(Role::Committer, Lane(0)), (Role::Probe, Lane(0))]) {
         let subject = trial.open(role, lane).await?;
         let found = about_target(subject.profile());
         subject.end().await?;
@@ -172,7 +170,7 @@ fn about_target(profile: &Profile) -> [(&'static str, String); 3] {
 
 pub(super) async fn open_changes_nothing_at_the_target(trial: &mut Trial) -> Checked {
     let mut writer = trial.writer().await?;
-    let mut ready = trial.prepare(&mut writer).await?;
+    let ready = trial.prepare(&mut writer).await?;
     let under_way = trial.claim()?;
     let batches = trial.batches(2, 5);
     let (early, late) = batches.split_at(1);
@@ -183,12 +181,9 @@ pub(super) async fn open_changes_nothing_at_the_target(trial: &mut Trial) -> Che
     for batch in late {
         taken += writer.take(&under_way, batch).await?;
     }
-    let mut second = writer.prepared(&under_way, taken).await?;
+    let second = writer.prepared(&under_way, taken).await?;
     writer.end().await?;
-    let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut ready).await?;
-    trial.commit(&mut committer, &mut second).await?;
-    committer.end().await
+    trial.commit_in_new_committer(&[ready, second]).await
 }
 
 pub(super) async fn a_sender_changes_nothing_in_open(trial: &mut Trial) -> Checked {
@@ -217,10 +212,8 @@ async fn unchanged_by(trial: &mut Trial, role: Role) -> Checked {
 }
 
 pub(super) async fn a_probe_writes_nothing(trial: &mut Trial) -> Checked {
-    if !trial.counts() && writable(&trial.bench.sink.grants).next().is_none() {
-        return CaseExit::not_applicable(
-            "the suite cannot inspect the target; add a command under `read`",
-        );
+    if writable(&trial.bench.sink.grants).next().is_none() {
+        trial.needs_inspection()?;
     }
     unchanged_by(trial, Role::Probe).await?;
     unchanged_by(trial, Role::Probe).await

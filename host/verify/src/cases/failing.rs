@@ -10,17 +10,15 @@ use crate::trial::Trial;
 
 pub(super) async fn a_failed_write_before_the_decision_loses_nothing(trial: &mut Trial) -> Checked {
     trial.needs_inspection()?;
-    let mut interrupter = Interrupter::new(trial, FaultKind::FailedWrite).await?;
-    interrupter.at_each_point(FaultScenario::Writing).await?;
-    let left = interrupter.end().await?;
+    let left = Interrupter::run(trial, FaultKind::FailedWrite, &[FaultScenario::Writing]).await?;
     sweep(trial, &left).await
 }
 
 pub(super) async fn a_failed_write_in_a_commit_loses_nothing(trial: &mut Trial) -> Checked {
     trial.needs_inspection()?;
-    let mut interrupter = Interrupter::new(trial, FaultKind::FailedWrite).await?;
-    interrupter.at_each_point(FaultScenario::Commit).await?;
-    interrupter.end().await.map(drop)
+    Interrupter::run(trial, FaultKind::FailedWrite, &[FaultScenario::Commit])
+        .await
+        .map(drop)
 }
 
 pub(super) async fn a_sender_whose_write_fails_loses_nothing(trial: &mut Trial) -> Checked {

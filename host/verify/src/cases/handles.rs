@@ -4,7 +4,6 @@
 use weir_protocol::{MAX_HANDLE_BYTES, Verdict};
 
 use crate::answer::{CaseExit, Checked, ErrorClass};
-use crate::subject::TestInstance;
 use crate::trial::{PreparedTransaction, RECORDS, Trial, random};
 
 /// The length of the handle that consists of random bytes.
@@ -54,7 +53,7 @@ pub(super) async fn the_handle_of_another_transaction_commits_nothing(
     let mut writer = trial.writer().await?;
     // Use different sizes, so that the contents of one handle are wrong for the other transaction.
     let batches = trial.batches(1, RECORDS);
-    let mut other = trial.prepare_these(&mut writer, &batches).await?;
+    let other = trial.prepare_these(&mut writer, &batches).await?;
     let batches = trial.batches(4, RECORDS);
     let ready = trial.prepare_these(&mut writer, &batches).await?;
     if other.handle == ready.handle {
@@ -72,16 +71,14 @@ pub(super) async fn the_handle_of_another_transaction_commits_nothing(
     )
     .await?;
     writer.end().await?;
-    let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut other).await?;
-    committer.end().await
+    trial.commit_in_new_committer(&[other]).await
 }
 
 /// A commit with a wrong handle must fail and have no effect. The right handle must still commit
 /// afterwards, unless the verdict was lost.
 async fn commits_nothing(
     trial: &mut Trial,
-    mut ready: PreparedTransaction,
+    ready: PreparedTransaction,
     what: &str,
     handle: &[u8],
 ) -> Checked {
@@ -98,23 +95,11 @@ async fn commits_nothing(
         .shows_exactly(&format!("after a commit with {what}"))
         .await?;
     if matches!(answer, Ok(Verdict::Lost)) {
-        return still_lost(trial, committer, &ready).await;
+        let reply = committer.commit_with_retries(&ready).await?;
+        reply.must("lost: that is final", |answer| *answer == Ok(Verdict::Lost))?;
+        trial.discard(&ready.claim).await?;
+    } else {
+        trial.commit(&mut committer, &ready).await?;
     }
-    trial.commit(&mut committer, &mut ready).await?;
-    committer.end().await
-}
-
-async fn still_lost(
-    trial: &mut Trial,
-    mut committer: TestInstance,
-    ready: &PreparedTransaction,
-) -> Checked {
-    let reply = committer
-        .commit_with_retries(&ready.claim, &ready.handle)
-        .await?;
-    reply.must("lost: that is final", |answer| {
-        matches!(answer, Ok(Verdict::Lost))
-    })?;
-    trial.discard(&ready.claim).await?;
     committer.end().await
 }

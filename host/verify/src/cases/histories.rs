@@ -48,6 +48,6 @@ pub(super) async fn a_copy_keeps_similar_keys_apart(trial: &mut Trial) -> Checke
 }
 
 async fn of_a_copy(trial: &mut Trial, theme: themes::Theme) -> Checked {
-    trial.copy()?;
+    trial.needs_copy()?;
     search(trial, &[theme], false).await
 }

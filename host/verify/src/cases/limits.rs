@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::answer::{CaseExit, Checked};
-use crate::samples::BatchCapacity;
 use crate::subject::TestInstance;
 use crate::trial::Trial;
 
@@ -66,8 +65,8 @@ async fn epoch(
     records: u32,
 ) -> Checked<usize> {
     let batches = trial.batches(BATCHES, records);
-    let mut ready = trial.prepare_these(writer, &batches).await?;
-    trial.commit(committer, &mut ready).await?;
+    let ready = trial.prepare_these(writer, &batches).await?;
+    trial.commit(committer, &ready).await?;
     Ok(batches.iter().map(|batch| batch.bytes.len()).sum())
 }
 
@@ -95,12 +94,10 @@ pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut
             break;
         }
     }
-    let mut ready = writer.prepared(&claim, taken).await?;
+    let ready = writer.prepared(&claim, taken).await?;
     memory.ends_flat(&writer)?;
     writer.end().await?;
-    let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut ready).await?;
-    committer.end().await
+    trial.commit_in_new_committer(&[ready]).await
 }
 
 pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut Trial) -> Checked {
@@ -143,7 +140,7 @@ async fn parts(
 /// unless the plugin is too slow, in which case the report lists `what` as unchecked.
 async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u32> {
     let records = trial.affordable_records(batches).await?;
-    if records < BatchCapacity::of(&trial.bench.profile).records {
+    if records < trial.bench.capacity.records {
         trial.bench.skip(
             what,
             format!(

@@ -2,10 +2,11 @@
 //! trap, but must not make undecided records visible.
 
 use weir_ledger::Claim;
-use weir_protocol::{Lane, Verdict};
+use weir_protocol::Lane;
 use weir_records::Role;
 
-use crate::answer::Checked;
+use self::WriterCall::{Begin, Invoke, Precommit};
+use crate::answer::{Checked, is_committed};
 use crate::subject::TestInstance;
 use crate::trial::{RECORDS, Trial};
 
@@ -13,32 +14,18 @@ pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial
     trial.needs_transactions()?;
     // Each call has the index of one of two transactions.
     let calls: [&[(WriterCall, usize)]; 6] = [
-        &[(WriterCall::Invoke, 0)],
-        &[(WriterCall::Precommit, 0)],
+        &[(Invoke, 0)],
+        &[(Precommit, 0)],
+        &[(Begin, 0), (Begin, 1), (Invoke, 0), (Invoke, 1)],
+        &[(Begin, 0), (Invoke, 1), (Precommit, 1)],
         &[
-            (WriterCall::Begin, 0),
-            (WriterCall::Begin, 1),
-            (WriterCall::Invoke, 0),
-            (WriterCall::Invoke, 1),
+            (Begin, 0),
+            (Invoke, 0),
+            (Precommit, 0),
+            (Invoke, 0),
+            (Precommit, 0),
         ],
-        &[
-            (WriterCall::Begin, 0),
-            (WriterCall::Invoke, 1),
-            (WriterCall::Precommit, 1),
-        ],
-        &[
-            (WriterCall::Begin, 0),
-            (WriterCall::Invoke, 0),
-            (WriterCall::Precommit, 0),
-            (WriterCall::Invoke, 0),
-            (WriterCall::Precommit, 0),
-        ],
-        &[
-            (WriterCall::Begin, 0),
-            (WriterCall::Precommit, 0),
-            (WriterCall::Precommit, 0),
-            (WriterCall::Begin, 0),
-        ],
+        &[(Begin, 0), (Precommit, 0), (Precommit, 0), (Begin, 0)],
     ];
     for calls in calls {
         let claims = [trial.claim()?, trial.claim()?];
@@ -74,12 +61,10 @@ impl WriterCall {
         batch: Option<&weir_records::Batch>,
     ) -> Checked {
         match (self, batch) {
-            (WriterCall::Begin, _) => subject.begin(claim).await.in_time().map(drop),
-            (WriterCall::Invoke, Some(batch)) => {
-                subject.invoke(claim, batch).await.in_time().map(drop)
-            }
-            (WriterCall::Invoke, None) => Ok(()),
-            (WriterCall::Precommit, _) => subject.precommit(claim).await.in_time().map(drop),
+            (Begin, _) => subject.begin(claim).await.in_time().map(drop),
+            (Invoke, Some(batch)) => subject.invoke(claim, batch).await.in_time().map(drop),
+            (Invoke, None) => Ok(()),
+            (Precommit, _) => subject.precommit(claim).await.in_time().map(drop),
         }
     }
 }
@@ -92,7 +77,7 @@ pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless
     for role in [Role::Committer, Role::Probe] {
         let mut subject = trial.open(role, Lane(0)).await?;
         let claim = trial.claim()?;
-        for step in [WriterCall::Begin, WriterCall::Invoke, WriterCall::Precommit] {
+        for step in [Begin, Invoke, Precommit] {
             step.call(&mut subject, &claim, batches.first()).await?;
         }
         subject.end().await?;
@@ -102,18 +87,16 @@ pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless
             .await?;
     }
     for role in [Role::Writer, Role::Probe] {
-        let mut writer = trial.writer().await?;
-        let mut ready = trial.prepare(&mut writer).await?;
-        writer.end().await?;
+        let ready = trial.prepare_in_new_writer(RECORDS).await?;
         let mut subject = trial.open(role, Lane(0)).await?;
         let answer = subject
             .commit(&ready.claim, &ready.handle)
             .await?
             .in_time()?;
-        if matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted)) {
+        if is_committed(&answer) {
             // The transaction is decided, so a success is harmless if the records really are
             // visible.
-            trial.mark_committed(&mut ready);
+            trial.mark_committed(&ready);
         }
         subject.end().await?;
         trial
@@ -122,9 +105,7 @@ pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless
                 role.as_str()
             ))
             .await?;
-        let mut committer = trial.committer().await?;
-        trial.commit(&mut committer, &mut ready).await?;
-        committer.end().await?;
+        trial.commit_in_new_committer(&[ready]).await?;
     }
     Ok(())
 }

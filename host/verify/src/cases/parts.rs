@@ -5,7 +5,6 @@ use weir_records::{Bounds, Format, Framing};
 
 use super::writing::with_empty_and_null;
 use crate::answer::{CaseExit, Checked, ErrorClass};
-use crate::samples::BatchCapacity;
 use crate::trial::{RECORDS, TestPart, Trial};
 
 /// The name suffixes of the splits in the part with many runs.
@@ -26,7 +25,7 @@ pub(super) async fn a_sender_delivers_small_parts(trial: &mut Trial) -> Checked 
 /// alternate between both framings.
 pub(super) async fn a_sender_delivers_a_part_with_many_runs(trial: &mut Trial) -> Checked {
     let bench = trial.bench.clone();
-    let framings: &[Framing] = if bench.samples.input().format == Format::Opaque {
+    let framings: &[Framing] = if bench.samples.input.format == Format::Opaque {
         &[Framing::Bare]
     } else {
         &[Framing::LineFeed, Framing::Bare]
@@ -39,7 +38,7 @@ pub(super) async fn a_sender_delivers_a_part_with_many_runs(trial: &mut Trial) -
                 &split,
                 trial.take_numbers(3),
                 2,
-                BatchCapacity::of(&bench.profile),
+                bench.capacity,
                 framing,
             ));
         }
@@ -76,7 +75,7 @@ pub(super) async fn a_sender_takes_empty_and_null_values_or_answers_bad_data(
 
 pub(super) async fn a_sender_delivers_the_largest_part(trial: &mut Trial) -> Checked {
     // A batch counts its line feeds, and a part does not. So one batch may not fill a part.
-    let capacity = BatchCapacity::of(&trial.bench.profile);
+    let capacity = trial.bench.capacity;
     let limits = PartLimits::of(&trial.bench.profile);
     let mut batches = trial.batches_beyond(Bounds {
         records: Some(limits.records.into()),

@@ -8,7 +8,6 @@ use super::crashing::sweep;
 use crate::answer::{CaseExit, Checked};
 use crate::interrupt::{FaultScenario, Interrupter};
 use crate::points::FaultKind;
-use crate::samples::BatchCapacity;
 use crate::trial::Trial;
 
 /// The number of records in each split, chosen so that record numbers have one and two digits.
@@ -90,9 +89,7 @@ pub(super) async fn a_replay_after_an_interrupted_write_shows_each_record_once(
     trial.needs_replays()?;
     let mut left = Vec::new();
     for fault_kind in [FaultKind::Crash, FaultKind::DroppedAnswer] {
-        let mut interrupter = Interrupter::new(trial, fault_kind).await?;
-        interrupter.at_each_point(FaultScenario::Writing).await?;
-        left.extend(interrupter.end().await?);
+        left.extend(Interrupter::run(trial, fault_kind, &[FaultScenario::Writing]).await?);
     }
     sweep(trial, &left).await?;
     trial.replay().await?;
@@ -104,7 +101,7 @@ pub(super) async fn a_replay_after_an_interrupted_write_shows_each_record_once(
 /// The records with these numbers, in batches of at most `size`.
 fn cut(trial: &Trial, split: &SplitId, mut numbers: std::ops::Range<u64>, size: u32) -> Vec<Batch> {
     let samples = &trial.bench.samples;
-    let capacity = BatchCapacity::of(&trial.bench.profile);
+    let capacity = trial.bench.capacity;
     let mut batches = Vec::new();
     while !numbers.is_empty() {
         let wanted = u32::try_from(numbers.end - numbers.start).map_or(size, |left| left.min(size));
@@ -118,11 +115,7 @@ fn cut(trial: &Trial, split: &SplitId, mut numbers: std::ops::Range<u64>, size: 
 /// Writes and commits these batches as one epoch of `lane`, in new instances.
 pub(super) async fn committed(trial: &mut Trial, lane: Lane, batches: &[Batch]) -> Checked {
     let mut writer = trial.open(Role::Writer, lane).await?;
-    let claim = trial.claim_of(lane)?;
-    let taken = writer.write(&claim, batches).await?;
-    let mut ready = writer.prepared(&claim, taken).await?;
+    let ready = writer.prepare(&trial.claim_of(lane)?, batches).await?;
     writer.end().await?;
-    let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut ready).await?;
-    committer.end().await
+    trial.commit_in_new_committer(&[ready]).await
 }

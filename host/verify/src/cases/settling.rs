@@ -4,10 +4,9 @@
 use std::sync::Arc;
 
 use tokio::sync::Barrier;
-use weir_pipeline::codes::INTERNAL;
 use weir_protocol::Verdict;
 
-use crate::answer::{CaseExit, Checked, ErrorClass, PluginReply, SuiteError};
+use crate::answer::{CaseExit, Checked, PluginReply, SuiteError, is_committed};
 use crate::subject::TestInstance;
 use crate::trial::{BATCHES, PreparedTransaction, RECORDS, Trial, is_conflict};
 
@@ -26,7 +25,7 @@ pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(
         );
     }
     let mut writer = trial.writer().await?;
-    let mut ready = trial.prepare(&mut writer).await?;
+    let ready = trial.prepare(&mut writer).await?;
     trial
         .shows_exactly("while a transaction is prepared")
         .await?;
@@ -38,7 +37,7 @@ pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(
     let expected = "committed: the transaction is prepared, its checkpoint has completed, and \
                     this call makes it visible";
     trial
-        .verdict(&mut committer, &mut ready, expected, |verdict| {
+        .verdict(&mut committer, &ready, expected, |verdict| {
             verdict == Verdict::Committed
         })
         .await?;
@@ -49,9 +48,9 @@ pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(
 pub(super) async fn a_commit_again_from_the_same_instance_is_already_committed(
     trial: &mut Trial,
 ) -> Checked {
-    let (mut committer, mut ready) = committed(trial).await?;
+    let (mut committer, ready) = committed(trial).await?;
     for _ in 0..2 {
-        again(trial, &mut committer, &mut ready).await?;
+        again(trial, &mut committer, &ready).await?;
     }
     committer.end().await
 }
@@ -59,11 +58,11 @@ pub(super) async fn a_commit_again_from_the_same_instance_is_already_committed(
 pub(super) async fn a_commit_again_from_a_fresh_instance_is_already_committed(
     trial: &mut Trial,
 ) -> Checked {
-    let (first, mut ready) = committed(trial).await?;
+    let (first, ready) = committed(trial).await?;
     // The first committer stays alive, like one in another process whose answer was lost.
     for _ in 0..2 {
         let mut fresh = trial.committer().await?;
-        again(trial, &mut fresh, &mut ready).await?;
+        again(trial, &mut fresh, &ready).await?;
         fresh.end().await?;
     }
     first.end().await
@@ -73,26 +72,22 @@ pub(super) async fn commits_from_two_instances_at_once_both_succeed(trial: &mut 
     let mut writer = trial.writer().await?;
     let mut committers = [trial.committer().await?, trial.committer().await?];
     for _ in 0..RACES {
-        let mut ready = trial.prepare(&mut writer).await?;
+        let ready = trial.prepare(&mut writer).await?;
         let barrier = Arc::new(Barrier::new(committers.len()));
         let [first, second] = committers;
         let one = tokio::spawn(commit_at(barrier.clone(), first, ready.clone()));
         let other = tokio::spawn(commit_at(barrier, second, ready.clone()));
         let one = one.await.map_err(task_failed)?;
         let other = other.await.map_err(task_failed)?;
-        let mut verdicts = Vec::new();
         for reply in [one.1?, other.1?] {
             let expected =
                 "committed or already-committed, while another instance commits the same";
-            let success = |answer: &Result<Verdict, ErrorClass>| {
-                matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
-            };
-            verdicts.extend(reply.is(expected, success)?);
+            reply.must(expected, is_committed)?;
         }
-        trial.mark_committed(&mut ready);
+        trial.mark_committed(&ready);
         committers = [one.0, other.0];
         let [first, _] = &mut committers;
-        again(trial, first, &mut ready).await?;
+        again(trial, first, &ready).await?;
     }
     let [first, second] = committers;
     first.end().await?;
@@ -106,17 +101,12 @@ async fn commit_at(
     ready: PreparedTransaction,
 ) -> (TestInstance, Checked<PluginReply<Verdict>>) {
     barrier.wait().await;
-    let reply = committer
-        .commit_with_retries(&ready.claim, &ready.handle)
-        .await;
+    let reply = committer.commit_with_retries(&ready).await;
     (committer, reply)
 }
 
 pub(super) fn task_failed(error: tokio::task::JoinError) -> CaseExit {
-    CaseExit::SuiteError(SuiteError {
-        code: INTERNAL,
-        message: format!("a task of the suite died: {error}"),
-    })
+    SuiteError::internal(format!("a task of the suite died: {error}")).into()
 }
 
 pub(super) async fn an_abort_of_an_unknown_label_succeeds(trial: &mut Trial) -> Checked {
@@ -125,9 +115,9 @@ pub(super) async fn an_abort_of_an_unknown_label_succeeds(trial: &mut Trial) -> 
     let mut committer = trial.committer().await?;
     let mut writer = trial.writer().await?;
     let what = "a label that the target does not know";
-    trial.abort(&mut committer, &claim, what).await?;
-    trial.abort(&mut committer, &claim, what).await?;
-    trial.abort(&mut writer, &claim, what).await?;
+    committer.must_abort(&claim, what).await?;
+    committer.must_abort(&claim, what).await?;
+    writer.must_abort(&claim, what).await?;
     trial
         .prepare_and_commit(&mut writer, &mut committer)
         .await?;
@@ -143,8 +133,8 @@ pub(super) async fn an_abort_of_a_transaction_under_way_succeeds(trial: &mut Tri
     let claim = trial.claim()?;
     let batches = trial.batches(2, RECORDS);
     writer.write(&claim, &batches).await?;
-    trial
-        .abort(&mut writer, &claim, "it is in progress in this instance")
+    writer
+        .must_abort(&claim, "it is in progress in this instance")
         .await?;
     trial
         .prepare_and_commit(&mut writer, &mut committer)
@@ -154,16 +144,12 @@ pub(super) async fn an_abort_of_a_transaction_under_way_succeeds(trial: &mut Tri
     let batches = trial.batches(2, RECORDS);
     writer.write(&claim, &batches).await?;
     writer.end().await?;
-    trial
-        .abort(
-            &mut committer,
-            &claim,
-            "its writer died while it was in progress",
-        )
+    committer
+        .must_abort(&claim, "its writer died while it was in progress")
         .await?;
     trial.wait_for_requests().await;
-    trial
-        .abort(&mut committer, &claim, "it was aborted before")
+    committer
+        .must_abort(&claim, "it was aborted before")
         .await?;
     committer.end().await
 }
@@ -173,16 +159,12 @@ pub(super) async fn an_abort_of_a_prepared_transaction_succeeds_and_may_be_repea
 ) -> Checked {
     trial.needs_transactions()?;
     let (mut committer, ready) = aborted(trial).await?;
-    trial
-        .abort(&mut committer, &ready.claim, "it was aborted before")
+    committer
+        .must_abort(&ready.claim, "it was aborted before")
         .await?;
     let mut fresh = trial.committer().await?;
-    trial
-        .abort(
-            &mut fresh,
-            &ready.claim,
-            "it was aborted before, by another instance",
-        )
+    fresh
+        .must_abort(&ready.claim, "it was aborted before, by another instance")
         .await?;
     fresh.end().await?;
     committer.end().await
@@ -192,14 +174,14 @@ pub(super) async fn an_abort_of_a_committed_transaction_is_a_conflict(
     trial: &mut Trial,
 ) -> Checked {
     trial.needs_transactions()?;
-    let (mut committer, mut ready) = committed(trial).await?;
+    let (mut committer, ready) = committed(trial).await?;
     let mut fresh = trial.committer().await?;
     let mut writer = trial.writer().await?;
     for subject in [&mut committer, &mut fresh, &mut writer] {
         let reply = subject.abort_with_retries(&ready.claim).await?;
         reply.must("the error conflict: it is committed", is_conflict)?;
     }
-    again(trial, &mut fresh, &mut ready).await?;
+    again(trial, &mut fresh, &ready).await?;
     committer.end().await?;
     fresh.end().await?;
     writer.end().await
@@ -257,13 +239,8 @@ async fn after_abort(
         Verdict::AlreadyCommitted => may_assume_commit,
         Verdict::Committed => false,
     };
-    let reply = subject
-        .commit_with_retries(&ready.claim, &ready.handle)
-        .await?;
-    let answer = reply.is(
-        expected,
-        |answer| matches!(answer, Ok(verdict) if allowed(*verdict)),
-    )?;
+    let reply = subject.commit_with_retries(ready).await?;
+    let answer = reply.is(expected, |answer| answer.is_ok_and(allowed))?;
     let verdict = answer.unwrap_or(Verdict::Unknown);
     if verdict == Verdict::AlreadyCommitted {
         trial.bench.skip(
@@ -278,7 +255,7 @@ async fn after_abort(
 pub(super) async fn a_begin_of_a_label_that_is_taken_is_a_conflict(trial: &mut Trial) -> Checked {
     trial.needs_transactions()?;
     let mut writer = trial.writer().await?;
-    let mut ready = trial.prepare(&mut writer).await?;
+    let ready = trial.prepare(&mut writer).await?;
     taken(
         trial,
         &ready,
@@ -293,14 +270,14 @@ pub(super) async fn a_begin_of_a_label_that_is_taken_is_a_conflict(trial: &mut T
     )?;
     writer.end().await?;
     let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut ready).await?;
+    trial.commit(&mut committer, &ready).await?;
     taken(
         trial,
         &ready,
         "the error conflict: the label belongs to a committed transaction",
     )
     .await?;
-    again(trial, &mut committer, &mut ready).await?;
+    again(trial, &mut committer, &ready).await?;
     committer.end().await
 }
 
@@ -333,20 +310,12 @@ pub(super) async fn a_label_used_again_after_its_abort_is_refused_or_harmless(
         .shows_exactly("after an aborted label was used again")
         .await?;
     if accepted && verdict == Verdict::Lost {
-        let reply = committer
-            .commit_with_retries(&ready.claim, &ready.handle)
-            .await?;
-        let never = |answer: &Result<Verdict, ErrorClass>| {
-            !matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
-        };
+        let reply = committer.commit_with_retries(&ready).await?;
+        let never = |answer: &_| !is_committed(answer);
         reply.must("no success: this handle was lost, and that is final", never)?;
     }
-    trial
-        .abort(
-            &mut committer,
-            &ready.claim,
-            "nothing of the label was committed",
-        )
+    committer
+        .must_abort(&ready.claim, "nothing of the label was committed")
         .await?;
     trial.prepare_and_commit_in_new_instances().await?;
     committer.end().await
@@ -354,23 +323,18 @@ pub(super) async fn a_label_used_again_after_its_abort_is_refused_or_harmless(
 
 /// Prepares and commits a transaction, and returns it with its committer.
 async fn committed(trial: &mut Trial) -> Checked<(TestInstance, PreparedTransaction)> {
-    let mut writer = trial.writer().await?;
-    let mut ready = trial.prepare(&mut writer).await?;
-    writer.end().await?;
+    let ready = trial.prepare_in_new_writer(RECORDS).await?;
     let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut ready).await?;
+    trial.commit(&mut committer, &ready).await?;
     Ok((committer, ready))
 }
 
 /// Prepares and aborts a transaction, and returns it with the committer that aborted it.
 async fn aborted(trial: &mut Trial) -> Checked<(TestInstance, PreparedTransaction)> {
-    let mut writer = trial.writer().await?;
-    let ready = trial.prepare(&mut writer).await?;
-    writer.end().await?;
+    let ready = trial.prepare_in_new_writer(RECORDS).await?;
     let mut committer = trial.committer().await?;
-    trial
-        .abort(
-            &mut committer,
+    committer
+        .must_abort(
             &ready.claim,
             "it is prepared, and belongs to no completed checkpoint",
         )
@@ -382,7 +346,7 @@ async fn aborted(trial: &mut Trial) -> Checked<(TestInstance, PreparedTransactio
 async fn again(
     trial: &mut Trial,
     committer: &mut TestInstance,
-    ready: &mut PreparedTransaction,
+    ready: &PreparedTransaction,
 ) -> Checked {
     // A sink without transactions may write the records again under the same ids, and answer
     // `committed`.

@@ -33,7 +33,7 @@ pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checke
             "with `types`, the case about the values of a table tests these values instead",
         );
     }
-    if !bench.samples.are_generated() {
+    if !bench.samples.are_generated {
         let why = "the config has its own records; add such values under `input`";
         bench.skip(
             "quotes, backslashes, non-ASCII letters and 64-bit numbers",
@@ -42,11 +42,10 @@ pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checke
         return CaseExit::not_applicable(why);
     }
     for (what, id, product) in AWKWARD {
-        let record = Bytes::from(record(bench.samples.input().format, id, product));
-        let batches = trial.batches_of(&[record]);
+        let record = Bytes::from(record(bench.samples.input.format, id, product));
         let written = format!("the suite wrote a record with {what}");
         let outcome = trial
-            .offer(&batches)
+            .offer_record(record)
             .await
             .map_err(|exit| exit.after(&written))?
             .outcome;

@@ -1,11 +1,11 @@
 //! Cases about the optional features of contract 0.3: gaps in record numbers, bounds on a
 //! transaction, repairs, and the joint commit.
 
-use weir_protocol::{Lane, Verdict};
+use weir_protocol::Lane;
 use weir_records::{Batch, Bounds, Guarantee, Role};
 
 use super::replaying::committed;
-use crate::answer::{CaseExit, Checked};
+use crate::answer::{CaseExit, Checked, is_success};
 use crate::subject::TestInstance;
 use crate::trial::{BATCHES, PreparedTransaction, RECORDS, Trial, bug};
 
@@ -65,7 +65,7 @@ pub(super) async fn a_repair_takes_the_same_records(trial: &mut Trial) -> Checke
         ));
     }
     trial
-        .commit(&mut committer, &mut writer.prepared(&claim, again).await?)
+        .commit(&mut committer, &writer.prepared(&claim, again).await?)
         .await?;
     writer.end().await?;
     committer.end().await
@@ -99,28 +99,20 @@ pub(super) async fn a_joint_commit_gives_each_transaction_its_own_verdict(
     trial: &mut Trial,
 ) -> Checked {
     trial.needs_transactions()?;
-    let mut all = prepared_epoch(trial).await?;
+    let all = prepared_epoch(trial).await?;
     let mut committer = trial.committer().await?;
-    let [lost, _] = &all;
-    trial
-        .abort(
-            &mut committer,
-            &lost.claim,
-            "it belongs to no completed checkpoint",
-        )
+    let [lost, kept] = &all;
+    committer
+        .must_abort(&lost.claim, "it belongs to no completed checkpoint")
         .await?;
-    let alone = committer
-        .commit_with_retries(&lost.claim, &lost.handle)
-        .await?
-        .ok("a verdict")?;
+    let alone = committer.commit_with_retries(lost).await?.ok("a verdict")?;
     let expected = "the verdict of a single commit for the first, which was aborted, and a \
                     success for the second";
     let reply = committer.commit_all(&all).await?;
     reply.must(expected, |answer| match answer.as_deref() {
-        Ok([first, second]) => *first == alone && is_success(second),
+        Ok([first, second]) => *first == alone && is_success(*second),
         _ => false,
     })?;
-    let [_, kept] = &mut all;
     trial.mark_committed(kept);
     committer.end().await
 }
@@ -130,40 +122,36 @@ pub(super) async fn a_joint_commit_may_be_repeated_with_any_subset_and_after_sin
 ) -> Checked {
     let mut all = prepared_epoch(trial).await?;
     let mut committer = trial.committer().await?;
-    jointly(trial, &mut committer, &mut all).await?;
+    jointly(trial, &mut committer, &all).await?;
     committer.end().await?;
     let mut committer = trial.committer().await?;
     all.reverse();
-    jointly(trial, &mut committer, &mut all).await?;
-    for ready in &mut all {
-        jointly(trial, &mut committer, std::slice::from_mut(ready)).await?;
+    jointly(trial, &mut committer, &all).await?;
+    for ready in &all {
+        jointly(trial, &mut committer, std::slice::from_ref(ready)).await?;
         trial.commit(&mut committer, ready).await?;
     }
-    let [mut first, second] = prepared_epoch(trial).await?;
-    trial.commit(&mut committer, &mut first).await?;
-    jointly(trial, &mut committer, &mut [first, second]).await?;
+    let [first, second] = prepared_epoch(trial).await?;
+    trial.commit(&mut committer, &first).await?;
+    jointly(trial, &mut committer, &[first, second]).await?;
     committer.end().await
 }
 
 async fn jointly(
     trial: &mut Trial,
     committer: &mut TestInstance,
-    all: &mut [PreparedTransaction],
+    all: &[PreparedTransaction],
 ) -> Checked {
     let reply = committer.commit_all(all).await?;
     reply.must("committed or already-committed for each", |answer| {
         answer
             .as_ref()
-            .is_ok_and(|verdicts| verdicts.iter().all(is_success))
+            .is_ok_and(|verdicts| verdicts.iter().copied().all(is_success))
     })?;
     for ready in all {
         trial.mark_committed(ready);
     }
     trial.shows_exactly("after a joint commit").await
-}
-
-fn is_success(verdict: &Verdict) -> bool {
-    matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)
 }
 
 /// Prepares one epoch, with a transaction in each of the two lanes. Skips the case if the sink has
@@ -175,10 +163,8 @@ async fn prepared_epoch(trial: &mut Trial) -> Checked<[PreparedTransaction; 2]> 
     let mut all = Vec::new();
     for claim in trial.claims_of_all_lanes()? {
         let mut writer = trial.open(Role::Writer, claim.transaction().lane).await?;
-        let taken = writer
-            .write(&claim, &trial.batches(BATCHES, RECORDS))
-            .await?;
-        all.push(writer.prepared(&claim, taken).await?);
+        let batches = trial.batches(BATCHES, RECORDS);
+        all.push(writer.prepare(&claim, &batches).await?);
         writer.end().await?;
     }
     all.try_into()

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use weir_protocol::Lane;
 use weir_records::{Batch, Format, Framing, Role};
 
+use super::replaying::committed;
 use crate::answer::{CaseExit, Checked, ErrorClass};
-use crate::samples::BatchCapacity;
 use crate::subject::TestInstance;
 use crate::trial::{PreparedTransaction, RECORDS, Trial};
 
@@ -40,51 +40,41 @@ pub(super) async fn an_epoch_of_several_batches_is_prepared_with_the_right_count
     }
     let ready = writer.prepared(&claim, taken).await?;
     writer.end().await?;
-    commit_all(trial, vec![ready]).await
+    trial.commit_in_new_committer(&[ready]).await
 }
 
 pub(super) async fn an_epoch_of_one_record_is_prepared_and_committed(trial: &mut Trial) -> Checked {
     let batches = trial.batches(1, 1);
-    written(trial, &batches).await
+    committed(trial, Lane(0), &batches).await
 }
 
 pub(super) async fn many_small_batches_make_one_epoch(trial: &mut Trial) -> Checked {
     let batches = trial.batches(SMALL_BATCHES, 1);
-    written(trial, &batches).await
+    committed(trial, Lane(0), &batches).await
 }
 
 pub(super) async fn the_largest_batch_that_the_profile_allows_is_taken(
     trial: &mut Trial,
 ) -> Checked {
-    let capacity = BatchCapacity::of(&trial.bench.profile);
+    let capacity = trial.bench.capacity;
     let batches = trial.batches(2, capacity.records);
-    written(trial, &batches).await
+    committed(trial, Lane(0), &batches).await
 }
 
 pub(super) async fn records_with_and_without_line_feeds_are_taken(trial: &mut Trial) -> Checked {
-    if trial.bench.samples.input().format == Format::Opaque {
+    if trial.bench.samples.input.format == Format::Opaque {
         return CaseExit::not_applicable("opaque records are never separated by line feeds");
     }
     let batches = [
         trial.batch(RECORDS, Framing::LineFeed),
         trial.batch(RECORDS, Framing::Bare),
     ];
-    written(trial, &batches).await
-}
-
-/// Writes and commits these batches as one epoch.
-async fn written(trial: &mut Trial, batches: &[Batch]) -> Checked {
-    let mut writer = trial.writer().await?;
-    let mut ready = trial.prepare_these(&mut writer, batches).await?;
-    writer.end().await?;
-    let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut ready).await?;
-    committer.end().await
+    committed(trial, Lane(0), &batches).await
 }
 
 pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Trial) -> Checked {
     let batch = with_empty_and_null(trial)?;
-    if BatchCapacity::of(&trial.bench.profile).records < batch.count {
+    if trial.bench.capacity.records < batch.count {
         let why = format!(
             "the profile allows fewer than {} records in a batch",
             batch.count
@@ -94,10 +84,7 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
     }
     let mut writer = trial.writer().await?;
     let claim = trial.claim()?;
-    writer
-        .begin(&claim)
-        .await
-        .ok("success: no transaction is open, and the label is new")?;
+    writer.write(&claim, &[]).await?;
     let reply = writer.invoke(&claim, &batch).await;
     let taken = reply.answer.as_ref().map_or(0, |rejected| {
         u64::from(batch.count).saturating_sub(rejected.len() as u64)
@@ -106,18 +93,13 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
     let answer = reply.is(expected, |answer| {
         matches!(answer, Ok(_) | Err(ErrorClass::BadData))
     })?;
-    let ready = match answer {
-        Ok(_) => writer.prepared(&claim, taken).await,
-        Err(_) => {
-            trial.note("the plugin returned bad-data for the whole transaction");
-            return refused(trial, writer, &claim).await;
-        }
-    };
-    let mut ready = ready?;
+    if answer.is_err() {
+        trial.note("the plugin returned bad-data for the whole transaction");
+        return refused(trial, writer, &claim).await;
+    }
+    let ready = writer.prepared(&claim, taken).await?;
     writer.end().await?;
-    let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut ready).await?;
-    committer.end().await
+    trial.commit_in_new_committer(&[ready]).await
 }
 
 /// Makes a batch of four records. The last is null, and the second is empty if the format allows
@@ -126,7 +108,7 @@ pub(super) fn with_empty_and_null(trial: &mut Trial) -> Checked<Batch> {
     let samples = trial.bench.samples.record(&trial.split("")?, 0);
     // An empty value is invalid JSON or CSV. A null value can occur in any format.
     let has_empty = matches!(
-        trial.bench.samples.input().format,
+        trial.bench.samples.input.format,
         Format::Opaque | Format::Lines
     );
     let odd = if has_empty {
@@ -146,9 +128,8 @@ pub(super) fn with_empty_and_null(trial: &mut Trial) -> Checked<Batch> {
 async fn refused(trial: &mut Trial, writer: TestInstance, claim: &weir_ledger::Claim) -> Checked {
     writer.end().await?;
     let mut committer = trial.committer().await?;
-    trial
-        .abort(
-            &mut committer,
+    committer
+        .must_abort(
             claim,
             "the transaction was rejected, and belongs to no completed checkpoint",
         )
@@ -183,7 +164,7 @@ pub(super) async fn two_lanes_write_at_the_same_time(trial: &mut Trial) -> Check
     for writer in writers {
         writer.end().await?;
     }
-    commit_all(trial, prepared).await
+    trial.commit_in_new_committer(&prepared).await
 }
 
 pub(super) async fn an_epoch_is_written_while_the_one_before_waits_for_its_commit(
@@ -194,37 +175,28 @@ pub(super) async fn an_epoch_is_written_while_the_one_before_waits_for_its_commi
     let mut before: Option<PreparedTransaction> = None;
     for _ in 0..EPOCHS {
         let next = trial.prepare(&mut writer).await?;
-        if let Some(mut ready) = before.replace(next) {
-            trial.commit(&mut committer, &mut ready).await?;
+        if let Some(ready) = before.replace(next) {
+            trial.commit(&mut committer, &ready).await?;
         }
     }
     writer.end().await?;
     committer.end().await?;
-    commit_all(trial, before.into_iter().collect()).await
+    trial.commit_in_new_committer(before.as_slice()).await
 }
 
 pub(super) async fn a_label_of_64_characters_is_taken(trial: &mut Trial) -> Checked {
     trial.rename(LONGEST_NAME)?;
     let mut writer = trial.writer().await?;
-    let mut ready = trial.prepare(&mut writer).await?;
+    let ready = trial.prepare(&mut writer).await?;
     let unused = trial.prepare(&mut writer).await?;
     writer.end().await?;
     let mut committer = trial.committer().await?;
-    trial.commit(&mut committer, &mut ready).await?;
-    trial
-        .abort(
-            &mut committer,
+    trial.commit(&mut committer, &ready).await?;
+    committer
+        .must_abort(
             &unused.claim,
             "it is prepared, and belongs to no completed checkpoint",
         )
         .await?;
-    committer.end().await
-}
-
-async fn commit_all(trial: &mut Trial, prepared: Vec<PreparedTransaction>) -> Checked {
-    let mut committer = trial.committer().await?;
-    for mut ready in prepared {
-        trial.commit(&mut committer, &mut ready).await?;
-    }
     committer.end().await
 }

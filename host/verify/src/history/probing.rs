@@ -7,15 +7,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use weir_records::{Batch, Guarantee};
+use weir_records::Guarantee;
 
 use super::records::refused_record;
 use super::similar_keys::{is_integer, is_text, similar_keys};
 use super::themes::Dimension;
 use super::variations::{self, Edit, Variations};
 use crate::answer::{CaseExit, Checked};
-use crate::samples::BatchCapacity;
-use crate::table::{TestRow, values};
+use crate::table::{RowGenerator, TestRow, values};
 use crate::trial::{OfferOutcome, Trial};
 
 /// The report's words for what stays unchecked without a record that the target refuses.
@@ -67,7 +66,7 @@ pub(super) async fn probe(trial: &mut Trial, wanted: &BTreeSet<Dimension>) -> Ch
 async fn largest_batch(trial: &mut Trial) -> Checked<usize> {
     let affordable = trial.affordable_records(LARGE_BATCHES).await?;
     let largest = affordable.min(LARGEST_BATCH);
-    if largest < BatchCapacity::of(&trial.bench.profile).records {
+    if largest < trial.bench.capacity.records {
         trial.bench.skip(
             format!("random histories with more than {largest} records in a batch"),
             "they would take too long",
@@ -110,18 +109,17 @@ async fn fields(trial: &mut Trial, found: &mut Variations) -> Checked<bool> {
 
 /// A text that nearly fills a batch, if the sink reports its record as bad.
 async fn oversized_text(trial: &mut Trial) -> Checked<Option<Edit>> {
-    let bytes = BatchCapacity::of(&trial.bench.profile).bytes.min(1 << 20) / 10 * 9;
+    let bytes = trial.bench.capacity.bytes.min(1 << 20) / 10 * 9;
     let Some(edit) = variations::long_text(&trial.bench.samples, bytes) else {
         return Ok(None);
     };
     let record = edited(trial, std::slice::from_ref(&edit));
-    if record.len() >= BatchCapacity::of(&trial.bench.profile).bytes {
+    if record.len() >= trial.bench.capacity.bytes {
         return Ok(None);
     }
-    let batches = trial.batches_of(&[record]);
     // A server may close the connection of a request that is too large, which a sink cannot tell
     // from an outage.
-    let outcome = match trial.offer(&batches).await {
+    let outcome = match trial.offer_record(record).await {
         Ok(offered) => offered.outcome,
         Err(CaseExit::Breach(breach)) => OfferOutcome::Stopped(breach.answered),
         Err(other) => return Err(other),
@@ -171,8 +169,7 @@ async fn stored_edits(trial: &mut Trial, edits: Vec<Edit>, what: &str) -> Checke
 
 /// Inserts one record with these edits, and says why it has not arrived as it was written.
 async fn obstacle(trial: &mut Trial, edits: &[Edit], what: &str) -> Checked<Option<String>> {
-    let batches = trial.batches_of(&[edited(trial, edits)]);
-    let objection = match trial.offer(&batches).await {
+    let objection = match trial.offer_record(edited(trial, edits)).await {
         Ok(offered) => offered.outcome.objection().map(str::to_owned),
         Err(CaseExit::Breach(breach)) => Some(breach.answered),
         Err(other) => return Err(other),
@@ -199,17 +196,14 @@ async fn keys(trial: &mut Trial, found: &mut Variations) -> Checked<bool> {
     let kept = accepted(trial, pairs, records, name).await?;
     found.key_pairs = kept.into_iter().map(|(index, _)| index).collect();
     settle(trial, "after inserts with pairs of similar keys").await?;
-    zero_key(trial).await?;
+    zero_key(trial, &table).await?;
     Ok(!found.key_pairs.is_empty())
 }
 
 /// Inserts, updates and deletes a row whose key is 0 or empty, which many languages take for a
 /// missing key. A history cannot use this key, because each history needs keys of its own.
-async fn zero_key(trial: &mut Trial) -> Checked {
+async fn zero_key(trial: &mut Trial, table: &RowGenerator) -> Checked {
     const WHAT: &str = "a primary key of 0 or of empty text";
-    let Some(table) = trial.bench.samples.copy().cloned() else {
-        return Ok(());
-    };
     let mut key = TestRow::default();
     for column in table.key() {
         if is_text(column) {
@@ -227,18 +221,15 @@ async fn zero_key(trial: &mut Trial) -> Checked {
         trial.bench.skip(WHAT, why);
         return Ok(());
     }
-    let insert = trial.batches_of(&[row(0)]);
-    if let Some(reason) = trial.offer(&insert).await?.outcome.objection() {
+    if let Some(reason) = trial.offer_record(row(0)).await?.outcome.objection() {
         trial.bench.skip(WHAT, not_accepted(reason));
         return settle(trial, &format!("after an insert with {WHAT}")).await;
     }
-    let update = trial.batches_of(&[row(1)]);
-    trial.apply(&update).await?;
+    trial.apply(&[row(1)]).await?;
     let when = format!("after an insert and an update with {WHAT}");
     trial.shows_exactly(&when).await?;
     let delete = table.change(TestRow::default(), number, 2, true);
-    let delete = trial.batches_of(&[delete.with_all(&key).bytes()]);
-    trial.apply(&delete).await?;
+    trial.apply(&[delete.with_all(&key).bytes()]).await?;
     let when = format!("after a delete with {WHAT}");
     trial.restart_after_check(&when).await
 }
@@ -250,8 +241,7 @@ async fn refusals(trial: &mut Trial) -> Checked<bool> {
         return Ok(false);
     };
     let record = refused_record(refused, &bench.samples.ordinary(0));
-    let batches = trial.batches_of(&[record]);
-    let offered = trial.offer(&batches).await?;
+    let offered = trial.offer_record(record).await?;
     if let OfferOutcome::Stopped(message) = offered.outcome {
         return Err(CaseExit::found(
             "the result for the record under `refused`",
@@ -279,12 +269,10 @@ async fn refusals(trial: &mut Trial) -> Checked<bool> {
 
 /// Whether the sink stores or rejects a null record without failing its whole batch.
 async fn null_record(trial: &mut Trial) -> Checked<bool> {
-    let with_null = |batch| Batch {
-        absent: Some([0].into()),
-        ..batch
-    };
-    let batches = trial.batches_of(&[Bytes::new()]);
-    let batches = Vec::from_iter(batches.into_iter().map(with_null));
+    let mut batches = trial.batches_of(&[Bytes::new()]);
+    for batch in &mut batches {
+        batch.absent = Some([0].into());
+    }
     let outcome = trial.offer(&batches).await?.outcome;
     settle(trial, "after a null record").await?;
     if let OfferOutcome::BadData(reason) | OfferOutcome::Stopped(reason) = outcome {
@@ -302,13 +290,9 @@ async fn new_column(trial: &mut Trial) -> Checked<bool> {
     let column = values::new_column();
     let row = table.upsert(table.new_number(), 0);
     let row = row.with(&column.name, values::ordinary(&column, 0));
-    let with_column = |batch| Batch {
-        schema: Some(table.schema_with(&column)),
-        ..batch
-    };
-    let batches = trial.batches_of(&[row.bytes()]);
-    let batches = Vec::from_iter(batches.into_iter().map(with_column));
-    let outcome = trial.offer(&batches).await?.outcome;
+    let outcome = trial
+        .offer_with_column(&table, &column, &[row.bytes()])
+        .await?;
     if let Some(reason) = outcome.objection() {
         let what = "rows with a new column";
         trial.bench.skip(what, not_accepted(reason));
@@ -325,7 +309,7 @@ async fn accepted<T>(
     records_of: impl Fn(&Trial, &T) -> Vec<Bytes>,
     name: impl Fn(&T) -> String,
 ) -> Checked<Vec<T>> {
-    let capacity = BatchCapacity::of(&trial.bench.profile).bytes;
+    let capacity = trial.bench.capacity.bytes;
     let mut records = Vec::new();
     let mut owners = Vec::new();
     let mut too_long = BTreeSet::new();
@@ -389,8 +373,7 @@ async fn objections(trial: &mut Trial, records: &[Bytes]) -> Checked<Vec<(usize,
 /// Checks the target after one more ordinary record. Once a slow target shows that record, it will
 /// not show a record of a failed offer in the middle of a history.
 async fn settle(trial: &mut Trial, when: &str) -> Checked {
-    let batches = trial.batches_of(&[trial.bench.samples.ordinary(0)]);
-    trial.offer(&batches).await?;
+    trial.offer_record(trial.bench.samples.ordinary(0)).await?;
     trial.restart_after_check(when).await
 }
 

@@ -13,7 +13,6 @@ use super::similar_keys::similar_keys;
 use super::{Action, Change, Epoch, Event, VersionOrder};
 use crate::answer::Checked;
 use crate::bench::TestBench;
-use crate::samples::BatchCapacity;
 use crate::table::{RowGenerator, TestRow, values};
 use crate::trial::Trial;
 
@@ -211,7 +210,7 @@ pub(super) fn transactions<'r>(
 
 /// Cuts records into the batches that their history has planned, and that the profile allows.
 pub(super) fn runs<'r>(bench: &TestBench, records: &'r [TestRecord]) -> Vec<&'r [TestRecord]> {
-    let capacity = BatchCapacity::of(&bench.profile);
+    let capacity = bench.capacity;
     cut(records, |last, next, size| {
         let fits = size.records <= capacity.records.into() && size.bytes <= capacity.bytes as u64;
         fits && last.place == next.place && last.number + 1 == next.number

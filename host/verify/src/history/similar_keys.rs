@@ -51,40 +51,31 @@ fn similar_combinations(left: &Column, right: &Column, number: u64) -> Vec<Simil
             .with(&right.name, as_json(right, other))
     };
     let tail = (10_000_000 + number % 90_000_000).to_string();
-    let joined = [key("1", &format!("2{tail}")), key("12", &tail)];
-    let mirrored = [
-        key("12", &format!("2{tail}")),
-        key(&format!("2{tail}"), "12"),
-    ];
-    let joined_backwards = [key(&format!("2{tail}"), "1"), key(&tail, "12")];
+    let longer = format!("2{tail}");
+    let joined = "whose columns join to the same text";
     let mut pairs = vec![
         SimilarKeys {
-            what: "whose columns join to the same text",
-            keys: joined,
+            what: joined,
+            keys: [key("1", &longer), key("12", &tail)],
         },
         SimilarKeys {
-            what: "whose columns join to the same text",
-            keys: joined_backwards,
+            what: joined,
+            keys: [key(&longer, "1"), key(&tail, "12")],
         },
         SimilarKeys {
             what: "whose columns have swapped their values",
-            keys: mirrored,
+            keys: [key("12", &longer), key(&longer, "12")],
         },
     ];
     if is_text(left) && is_text(right) {
-        pairs.extend(SEPARATORS.map(|separator| SimilarKeys {
-            what: "with a separator in a column",
-            keys: [
-                key(
-                    &format!("{number}{separator}{number}"),
-                    &format!("{number}"),
-                ),
-                key(
-                    &format!("{number}"),
-                    &format!("{number}{separator}{number}"),
-                ),
-            ],
-        }));
+        let once = number.to_string();
+        for separator in SEPARATORS {
+            let twice = format!("{number}{separator}{number}");
+            pairs.push(SimilarKeys {
+                what: "with a separator in a column",
+                keys: [key(&twice, &once), key(&once, &twice)],
+            });
+        }
     }
     pairs
 }
@@ -115,14 +106,10 @@ fn similar_values(column: &Column, number: u64) -> Vec<(&'static str, [String; 2
         Some(Type::Int) => vec![signs],
         Some(Type::String) => {
             let long = "x".repeat(600);
-            let long_ends = [format!("{long}a"), format!("{long}b")];
-            let mut pairs = vec![("of 600 characters", long_ends)];
-            pairs.extend(SIMILAR_ENDS.map(|(what, ends)| (what, ends.map(str::to_owned))));
-            let text = |end: String| as_json(column, &format!("{number}{end}"));
-            let mut pairs: Vec<_> = pairs
-                .into_iter()
-                .map(|(what, ends)| (what, ends.map(text)))
-                .collect();
+            let text = |end: &str| as_json(column, &format!("{number}{end}"));
+            let long_texts = ["a", "b"].map(|end| text(&format!("{long}{end}")));
+            let mut pairs = vec![("of 600 characters", long_texts)];
+            pairs.extend(SIMILAR_ENDS.map(|(what, ends)| (what, ends.map(text))));
             let zeros = [format!("0{number}"), format!("00{number}")];
             pairs.push((
                 "that differ in a leading zero",

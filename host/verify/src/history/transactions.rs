@@ -12,7 +12,7 @@ use weir_records::Guarantee;
 use super::disturbance::Disturbance;
 use super::player::{AttemptEnd, Player, check_refused, lane_of, valid_but_rejected};
 use super::records::{self, TestRecord};
-use crate::answer::{Checked, ErrorClass};
+use crate::answer::{Checked, is_committed, is_success};
 use crate::bench::LANES;
 use crate::subject::TestInstance;
 use crate::trial::{PreparedTransaction, WriteProgress, fill};
@@ -70,8 +70,8 @@ impl Player<'_> {
             return Ok(AttemptEnd::Retry);
         }
         counted?;
-        let mut ready = PreparedTransaction::new(&claim, prepared.handle);
-        if self.commit(&mut ready, disturbance, failure).await? == Verdict::Lost {
+        let ready = PreparedTransaction::new(&claim, prepared.handle);
+        if self.commit(&ready, disturbance, failure).await? == Verdict::Lost {
             self.abort(writer, claim, &activity).await?;
             return Ok(AttemptEnd::Retry);
         }
@@ -134,16 +134,13 @@ impl Player<'_> {
                 Some(ready) => ready,
                 None => first.prepared(&claim, taken).await?,
             };
-            let reply = committer.commit_with_retries(&claim, &ready.handle).await?;
+            let reply = committer.commit_with_retries(&ready).await?;
             reply.must(COMMIT_SUCCEEDS, is_committed).map(|()| ready)
         };
-        let overtaking = async {
-            let taken = second.write(&next_claim, &late).await?;
-            second.prepared(&next_claim, taken).await
-        };
+        let overtaking = second.prepare(&next_claim, &late);
         let (ready, next) = tokio::join!(ending, overtaking);
-        self.trial.mark_committed(&mut ready?);
-        self.trial.commit(&mut committer, &mut next?).await?;
+        self.trial.mark_committed(&ready?);
+        self.trial.commit(&mut committer, &next?).await?;
         self.trial.forget_claims();
         self.committer = Some(committer);
         self.writers.insert(number, first);
@@ -170,7 +167,7 @@ impl Player<'_> {
     /// Commits a transaction. It may be lost only if its writer has met a failure.
     async fn commit(
         &mut self,
-        ready: &mut PreparedTransaction,
+        ready: &PreparedTransaction,
         disturbance: &Disturbance,
         failure: Option<FailureKind>,
     ) -> Checked<Verdict> {
@@ -184,7 +181,9 @@ impl Player<'_> {
             let answer = reply?.in_time()?;
             self.committer = Some(committer);
             self.has_noticed_failure |= has_retried || answer.is_err();
-            if let (true, Ok(verdict)) = (is_committed(&answer), answer) {
+            if let Ok(verdict) = answer
+                && is_success(verdict)
+            {
                 self.trial.mark_committed(ready);
                 self.trial.forget_claims();
                 return Ok(verdict);
@@ -192,7 +191,7 @@ impl Player<'_> {
         }
         let mut committer = self.take_committer().await?;
         let is_allowed =
-            |verdict| is_committed(&Ok(verdict)) || (verdict == Verdict::Lost && failure.is_some());
+            |verdict| is_success(verdict) || (verdict == Verdict::Lost && failure.is_some());
         let verdict = self
             .trial
             .verdict(&mut committer, ready, COMMIT_SUCCEEDS, is_allowed)
@@ -216,14 +215,10 @@ impl Player<'_> {
         }
         let mut committer = self.take_committer().await?;
         let why = "it belongs to no completed checkpoint";
-        self.trial.abort(&mut committer, &claim, why).await?;
+        committer.must_abort(&claim, why).await?;
         self.committer = Some(committer);
         self.aborted.push(claim);
         self.trial.forget_claims();
         Ok(())
     }
-}
-
-fn is_committed(answer: &Result<Verdict, ErrorClass>) -> bool {
-    matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
 }

@@ -62,7 +62,7 @@ impl Edit {
 
 /// Whether the test records are JSON objects, so that they have fields to vary.
 pub(super) fn has_fields(samples: &Samples) -> bool {
-    samples.input().format == Format::Json && samples.are_objects()
+    samples.input.format == Format::Json && samples.are_objects()
 }
 
 /// For each field that need not have a value, an edit that gives it `value`.
@@ -91,7 +91,7 @@ pub(super) fn unusual_values(samples: &Samples) -> Vec<Edit> {
             edits.push(Edit::new(&column.name, Some(r#""0""#)));
         }
     }
-    if samples.table().is_none() && samples.are_generated() {
+    if samples.table().is_none() && samples.are_generated {
         edits.push(Edit::new("quantity", Some("0")));
     }
     edits
@@ -111,7 +111,7 @@ pub(super) fn long_text(samples: &Samples, bytes: usize) -> Option<Edit> {
 fn typed_fields(samples: &Samples) -> Vec<Column> {
     let Some(table) = samples.table() else {
         let product = Column::new("product", Type::String);
-        return Vec::from_iter(samples.are_generated().then_some(product));
+        return Vec::from_iter(samples.are_generated.then_some(product));
     };
     let mut fields: Vec<Column> = Vec::new();
     for column in table.others() {

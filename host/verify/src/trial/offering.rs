@@ -5,13 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use weir_ledger::Claim;
 use weir_pipeline::schemas::needs_columns;
-use weir_records::schema::Schema;
+use weir_records::schema::{Column, Schema};
 use weir_records::{Batch, Prepared};
 
 use super::{PreparedTransaction, Trial};
 use crate::answer::{CaseExit, Checked, ErrorClass, PluginReply};
-use crate::samples::BatchCapacity;
 use crate::subject::TestInstance;
+use crate::table::RowGenerator;
 
 /// What became of the records that were offered to a sink.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ impl Trial {
     /// Gives these records the next record numbers, and packs them into as few batches as the
     /// profile allows.
     pub(crate) fn batches_of(&mut self, records: &[Bytes]) -> Vec<Batch> {
-        let capacity = BatchCapacity::of(&self.bench.profile);
+        let capacity = self.bench.capacity;
         let largest = records
             .iter()
             .map(Bytes::len)
@@ -99,10 +99,30 @@ impl Trial {
         }
     }
 
-    /// Writes and commits these batches as one epoch, and requires that the plugin takes every
-    /// record.
-    pub(crate) async fn apply(&mut self, batches: &[Batch]) -> Checked {
-        match self.offer(batches).await?.outcome.objection() {
+    /// Offers one record in an epoch of its own.
+    pub(crate) async fn offer_record(&mut self, record: Bytes) -> Checked<OfferResult> {
+        let batches = self.batches_of(&[record]);
+        self.offer(&batches).await
+    }
+
+    /// Offers `rows` in one epoch, under a schema of `table` that includes `column`.
+    pub(crate) async fn offer_with_column(
+        &mut self,
+        table: &RowGenerator,
+        column: &Column,
+        rows: &[Bytes],
+    ) -> Checked<OfferOutcome> {
+        let mut batches = self.batches_of(rows);
+        for batch in &mut batches {
+            batch.schema = Some(table.schema_with(column));
+        }
+        Ok(self.offer(&batches).await?.outcome)
+    }
+
+    /// Writes and commits these records as one epoch, and requires that the plugin takes each.
+    pub(crate) async fn apply(&mut self, records: &[Bytes]) -> Checked {
+        let batches = self.batches_of(records);
+        match self.offer(&batches).await?.outcome.objection() {
             Some(reason) => Err(CaseExit::found(
                 "the result for ordinary records",
                 "success: the records match their types",
@@ -179,13 +199,8 @@ impl Trial {
             }
         };
         progress.check_count(&prepared)?;
-        let mut committer = self.committer().await?;
-        self.commit(
-            &mut committer,
-            &mut PreparedTransaction::new(&claim, prepared.handle),
-        )
-        .await?;
-        committer.end().await?;
+        let ready = PreparedTransaction::new(&claim, prepared.handle);
+        self.commit_in_new_committer(&[ready]).await?;
         Ok((progress, Ok(())))
     }
 }
