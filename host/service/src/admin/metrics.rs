@@ -9,9 +9,9 @@ use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
+use prometheus_client::registry::{Metric, Registry};
 use tokio::time::Instant;
-use weir_pipeline::progress::{Blocked, PartCounts, PipelineProgress, PipelineState, Progress};
+use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
 
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -28,25 +28,89 @@ pub(super) fn text(
 ) -> Result<String, fmt::Error> {
     let mut registry = Registry::with_prefix("weir");
     host(&mut registry, progress, started_ms, now);
-    delivery(&mut registry, progress, now);
-    counters(&mut registry, progress);
-    gauges(&mut registry, progress);
-    states(&mut registry, progress);
-    ages(&mut registry, progress, now);
+    let mut pipelines = Subjects::pipelines(&mut registry, progress);
+    delivery(&mut pipelines, now);
+    counts(&mut pipelines);
+    states(&mut pipelines);
+    ages(&mut pipelines, now);
     sinks(registry.sub_registry_with_prefix("sink"), progress, now);
-    parts(registry.sub_registry_with_prefix("sink"), progress);
     windows(registry.sub_registry_with_prefix("window"), progress);
     let mut text = String::new();
     encode(&mut text, &registry)?;
     Ok(text)
 }
 
-/// Each pipeline's progress, with the metric label that names the pipeline.
-fn labels(progress: &Progress) -> impl Iterator<Item = (MetricLabels, &PipelineProgress)> {
-    progress
-        .pipelines
-        .iter()
-        .map(|(id, pipeline)| (vec![("pipeline", id.to_string())], pipeline))
+/// Things of one kind, such as pipelines or sinks, each with the metric labels that name it. Each
+/// metric has one sample for every subject that has a value for it.
+struct Subjects<'r, T> {
+    registry: &'r mut Registry,
+    all: Vec<(MetricLabels, T)>,
+}
+
+type Pipelines<'r, 'p> = Subjects<'r, &'p PipelineProgress>;
+
+impl<'r, 'p> Pipelines<'r, 'p> {
+    fn pipelines(registry: &'r mut Registry, progress: &'p Progress) -> Self {
+        let all = progress
+            .pipelines
+            .iter()
+            .map(|(id, pipeline)| (vec![("pipeline", id.to_string())], pipeline))
+            .collect();
+        Self { registry, all }
+    }
+}
+
+impl<T: Copy> Subjects<'_, T> {
+    /// The things that `list` finds in each subject. `labels` gives each its further labels.
+    fn parts<I: IntoIterator<Item: Copy>>(
+        &mut self,
+        list: impl Fn(T) -> I,
+        labels: impl Fn(I::Item) -> MetricLabels,
+    ) -> Subjects<'_, (T, I::Item)> {
+        let mut all = Vec::new();
+        for (own, subject) in &self.all {
+            for part in list(*subject) {
+                all.push(([own.clone(), labels(part)].concat(), (*subject, part)));
+            }
+        }
+        Subjects {
+            registry: self.registry,
+            all,
+        }
+    }
+
+    /// Registers a metric of the type that `set` writes to.
+    fn add<M: Default, V>(
+        &mut self,
+        name: &str,
+        help: &str,
+        set: fn(&M, V) -> V,
+        value: impl Fn(T) -> Option<V>,
+    ) where
+        Family<MetricLabels, M>: Metric,
+    {
+        let family = Family::<MetricLabels, M>::default();
+        for (labels, subject) in &self.all {
+            if let Some(value) = value(*subject) {
+                set(&family.get_or_create(labels), value);
+            }
+        }
+        self.registry.register(name, help, family);
+    }
+
+    fn counter(&mut self, name: &str, help: &str, value: impl Fn(T) -> u64) {
+        self.add(name, help, <Counter>::inc_by, |it| Some(value(it)));
+    }
+
+    fn gauge(&mut self, name: &str, help: &str, value: impl Fn(T) -> u64) {
+        self.add(name, help, CountGauge::set, |it| Some(value(it)));
+    }
+
+    fn seconds(&mut self, name: &str, help: &str, time: impl Fn(T) -> Option<Duration>) {
+        self.add(name, help, SecondsGauge::set, |it| {
+            Some(time(it)?.as_secs_f64())
+        });
+    }
 }
 
 /// Registers the metrics of the whole host.
@@ -95,392 +159,287 @@ fn host(registry: &mut Registry, progress: &Progress, started_ms: i64, now: Inst
 }
 
 /// Registers the measures from which a pipeline's health follows.
-fn delivery(registry: &mut Registry, progress: &Progress, now: Instant) {
-    type Measure = fn(&PipelineProgress, Instant) -> Option<Duration>;
-    let mut add = |name: &str, help: &str, measure: Measure| {
-        let family: Family<MetricLabels, SecondsGauge> = Family::default();
-        for (labels, pipeline) in labels(progress) {
-            if let Some(time) = measure(pipeline, now) {
-                family.get_or_create(&labels).set(time.as_secs_f64());
-            }
-        }
-        registry.register(name, help, family);
-    };
-    add(
+fn delivery(pipelines: &mut Pipelines, now: Instant) {
+    pipelines.seconds(
         "undelivered_seconds",
         "How long the pipeline has had work without delivering any, or 0",
-        |pipeline, now| Some(pipeline.undelivered_for(now)),
+        |pipeline| Some(pipeline.undelivered_for(now)),
     );
-    add(
+    pipelines.seconds(
         "stalled_seconds",
         "How long the next delivery is overdue: the undelivered time beyond one checkpoint \
          interval, or 0",
-        |pipeline, now| Some(pipeline.stalled_for(now)),
+        |pipeline| Some(pipeline.stalled_for(now)),
     );
-    add(
+    pipelines.seconds(
         "source_silent_seconds",
         "How long the source, or a part of it, has not responded, or 0",
-        |pipeline, now| Some(pipeline.source_silence(now)),
+        |pipeline| Some(pipeline.source_silence(now)),
     );
-    add(
+    pipelines.seconds(
         "checkpoint_duration_seconds",
         "Time from the barrier to the completion of the newest checkpoint; absent until one has \
          completed",
-        |pipeline, _| Some(pipeline.history.checkpoints.front()?.duration),
+        |pipeline| Some(pipeline.history.checkpoints.front()?.duration),
     );
-    add(
+    pipelines.seconds(
         "last_delivery_age_seconds",
         "Time since a target last confirmed records; absent until one has",
-        |pipeline, now| Some(now.saturating_duration_since(pipeline.last_delivery?)),
+        |pipeline| Some(now.saturating_duration_since(pipeline.last_delivery?)),
     );
 }
 
-fn counters(registry: &mut Registry, progress: &Progress) {
-    let mut add = |name: &str, help: &str, value: fn(&PipelineProgress) -> u64| {
-        let family: Family<MetricLabels, Counter> = Family::default();
-        for (labels, pipeline) in labels(progress) {
-            family.get_or_create(&labels).inc_by(value(pipeline));
-        }
-        registry.register(name, help, family);
-    };
-    add(
+fn counts(pipelines: &mut Pipelines) {
+    pipelines.counter(
         "records_read",
         "Records read since this process started, including those of incomplete checkpoints",
         |pipeline| pipeline.records,
     );
-    add(
+    pipelines.counter(
         "bytes_read",
         "Bytes of the records read since this process started",
         |pipeline| pipeline.bytes,
     );
-    add(
+    pipelines.counter(
         "dead_letters",
         "Dead letters since this process started",
         |pipeline| pipeline.dead_letters,
     );
-    add(
+    pipelines.counter(
         "records_lost",
         "Records that at-most-once delivery has lost since this process started",
         |pipeline| pipeline.lost,
     );
-    add(
+    pipelines.counter(
         "restarts",
         "Restarts after failures since this process started",
-        |pipeline| u64::from(pipeline.restarts),
+        |pipeline| pipeline.restarts.into(),
     );
-}
-
-fn gauges(registry: &mut Registry, progress: &Progress) {
-    let mut add = |name: &str, help: &str, value: fn(&PipelineProgress) -> u64| {
-        let family: Family<MetricLabels, Gauge> = Family::default();
-        for (labels, pipeline) in labels(progress) {
-            family
-                .get_or_create(&labels)
-                .set(i64::try_from(value(pipeline)).unwrap_or(i64::MAX));
-        }
-        registry.register(name, help, family);
-    };
-    add(
+    pipelines.gauge(
         "epoch",
         "The epoch that the pipeline is writing now",
         |pipeline| pipeline.epoch,
     );
-    add(
+    pipelines.gauge(
         "decided_epoch",
         "The epoch of the newest completed checkpoint",
         |pipeline| pipeline.decided,
     );
-    add(
+    pipelines.gauge(
         "unconfirmed_transactions",
         "Transactions of completed checkpoints whose commit is pending",
-        |pipeline| u64::from(pipeline.unconfirmed),
+        |pipeline| pipeline.unconfirmed.into(),
     );
-    add(
+    pipelines.gauge(
         "owed_sweeps",
         "Earlier generations whose leftover transactions are not yet aborted",
-        |pipeline| u64::from(pipeline.sweeps),
+        |pipeline| pipeline.sweeps.into(),
     );
-    let mut add_if_known = |name: &str, help: &str, value: fn(&PipelineProgress) -> Option<u64>| {
-        let family: Family<MetricLabels, CountGauge> = Family::default();
-        for (labels, value) in
-            labels(progress).filter_map(|(labels, pipeline)| Some((labels, value(pipeline)?)))
-        {
-            family.get_or_create(&labels).set(value);
-        }
-        registry.register(name, help, family);
-    };
-    add_if_known(
+    pipelines.add(
         "source_lag_records",
         "Records in the source after the last completed checkpoint; absent if unknown",
+        CountGauge::set,
         |pipeline| pipeline.lag,
     );
-    add_if_known(
+    pipelines.add(
         "source_lag_bytes",
         "Bytes of files that the source has not read yet; absent if unknown",
+        CountGauge::set,
         |pipeline| pipeline.unread_bytes,
     );
 }
 
 /// Registers the gauges that carry a state in their labels: blocked splits, copies that may differ,
 /// and pipeline states.
-fn states(registry: &mut Registry, progress: &Progress) {
-    let blocked: Family<MetricLabels, Gauge> = Family::default();
-    for (labels, pipeline) in labels(progress) {
-        for Blocked { split, cause, .. } in &pipeline.blocked {
-            let mut labels = labels.clone();
-            labels.push(("split", split.clone()));
-            labels.push(("cause", cause.name().to_owned()));
-            blocked.get_or_create(&labels).set(1);
-        }
-    }
-    registry.register(
+fn states(pipelines: &mut Pipelines) {
+    let mut blocked = pipelines.parts(
+        |pipeline| &pipeline.blocked,
+        |it| {
+            vec![
+                ("split", it.split.clone()),
+                ("cause", it.cause.name().to_owned()),
+            ]
+        },
+    );
+    blocked.gauge(
         "source_blocked",
         "1 for each split that cannot be read to its end now",
-        blocked,
+        |_| 1,
     );
-    let doubts: Family<MetricLabels, Gauge> = Family::default();
-    let equal_at: Family<MetricLabels, Gauge> = Family::default();
-    let heartbeat_at: Family<MetricLabels, Gauge> = Family::default();
-    for (labels, pipeline) in labels(progress) {
-        if let Some(at_ms) = pipeline.heartbeat_at {
-            heartbeat_at.get_or_create(&labels).set(at_ms / 1000);
-        }
-        for (sink, at_ms) in &pipeline.equal_at {
-            let mut labels = labels.clone();
-            labels.push(("sink", sink.to_string()));
-            equal_at.get_or_create(&labels).set(at_ms / 1000);
-        }
-        for doubt in &pipeline.doubts {
-            let mut labels = labels.clone();
-            labels.push(("sink", doubt.sink.to_string()));
-            labels.push(("column", doubt.column.clone().unwrap_or_default()));
-            labels.push(("reason", doubt.reason.clone()));
-            doubts.get_or_create(&labels).set(1);
-        }
-    }
-    registry.register(
+    let mut doubts = pipelines.parts(
+        |pipeline| &pipeline.doubts,
+        |doubt| {
+            vec![
+                ("sink", doubt.sink.to_string()),
+                ("column", doubt.column.clone().unwrap_or_default()),
+                ("reason", doubt.reason.clone()),
+            ]
+        },
+    );
+    doubts.gauge(
         "copy_may_differ",
         "1 for each column in which a copy may differ from its source",
-        doubts,
+        |_| 1,
     );
-    registry.register(
+    let mut copies = pipelines.parts(
+        |pipeline| &pipeline.equal_at,
+        |(sink, _)| vec![("sink", sink.to_string())],
+    );
+    copies.add(
         "copy_equal_timestamp_seconds",
         "When `weir compare` has last found a copy equal to its source",
-        equal_at,
+        <Gauge>::set,
+        |(_, (_, at_ms))| Some(at_ms / 1000),
     );
-    registry.register(
+    pipelines.add(
         "source_heartbeat_timestamp_seconds",
         "When Debezium has sent its newest heartbeat",
-        heartbeat_at,
+        <Gauge>::set,
+        |pipeline| Some(pipeline.heartbeat_at? / 1000),
     );
-    let states: Family<MetricLabels, Gauge> = Family::default();
-    for (labels, pipeline) in labels(progress) {
-        for state in PipelineState::ALL {
-            let mut labels = labels.clone();
-            labels.push(("state", state.name().to_owned()));
-            states
-                .get_or_create(&labels)
-                .set(i64::from(pipeline.state == *state));
-        }
-    }
-    registry.register(
+    let mut states = pipelines.parts(
+        |_| PipelineState::ALL,
+        |state| vec![("state", state.name().to_owned())],
+    );
+    states.gauge(
         "pipeline_state",
         "1 for the pipeline's current state, 0 for the other states",
-        states,
+        |(pipeline, state)| (pipeline.state == *state).into(),
     );
 }
 
 /// Registers the ages of the oldest transactions, and the time until a target may forget one.
-fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
-    let [open, oldest, left]: [Family<MetricLabels, SecondsGauge>; 3] = Default::default();
-    for (labels, pipeline) in labels(progress) {
-        open.get_or_create(&labels)
-            .set(pipeline.oldest_open(now).unwrap_or_default().as_secs_f64());
-        let prepared = pipeline.prepared;
-        oldest.get_or_create(&labels).set(
-            prepared
-                .map_or(Duration::ZERO, |prepared| prepared.age(now))
-                .as_secs_f64(),
-        );
-        if let Some(time) = prepared.and_then(|prepared| prepared.left(now)) {
-            left.get_or_create(&labels).set(time.as_secs_f64());
-        }
-    }
-    registry.register(
+fn ages(pipelines: &mut Pipelines, now: Instant) {
+    pipelines.seconds(
         "oldest_open_age_seconds",
         "Age of the oldest open transaction, whether or not its checkpoint has completed, or 0 if \
          there is none",
-        open,
+        |pipeline| Some(pipeline.oldest_open(now).unwrap_or_default()),
     );
-    registry.register(
+    pipelines.seconds(
         "oldest_prepared_age_seconds",
         "Age of the oldest transaction with a pending commit, or 0 if there is none",
-        oldest,
+        |pipeline| Some(pipeline.prepared.map_or(Duration::ZERO, |it| it.age(now))),
     );
-    registry.register(
+    pipelines.seconds(
         "prepared_budget_seconds",
         "Shortest time until a target may forget a transaction with a pending commit; absent if \
          none can expire",
-        left,
+        |pipeline| pipeline.prepared?.left(now),
     );
 }
 
 fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
-    let [committed, letters]: [Family<MetricLabels, Counter>; 2] = Default::default();
-    let [lag, unconfirmed]: [Family<MetricLabels, CountGauge>; 2] = Default::default();
-    let [oldest, left, refused]: [Family<MetricLabels, SecondsGauge>; 3] = Default::default();
-    for (labels, pipeline) in labels(progress) {
-        for (id, sink) in &pipeline.sinks {
-            let labels = [labels.as_slice(), &[("sink", id.to_string())]].concat();
-            committed.get_or_create(&labels).inc_by(sink.committed);
-            letters.get_or_create(&labels).inc_by(sink.dead_letters);
-            lag.get_or_create(&labels).set(pipeline.lag_of(id));
-            unconfirmed
-                .get_or_create(&labels)
-                .set(pipeline.waiting_at(id).count() as u64);
-            refused.get_or_create(&labels).set(
-                pipeline
-                    .refusals
-                    .get(id)
-                    .map_or(0.0, |(since, _)| (now - *since).as_secs_f64()),
-            );
-            let prepared = || {
-                pipeline
-                    .waiting_at(id)
-                    .filter_map(|waiting| waiting.prepared)
-            };
-            oldest.get_or_create(&labels).set(
-                prepared()
-                    .map(|prepared| prepared.age(now))
-                    .max()
-                    .unwrap_or_default()
-                    .as_secs_f64(),
-            );
-            if let Some(time) = prepared().filter_map(|prepared| prepared.left(now)).min() {
-                left.get_or_create(&labels).set(time.as_secs_f64());
-            }
-        }
-    }
-    registry.register(
+    let mut pipelines = Subjects::pipelines(registry, progress);
+    let mut sinks = pipelines.parts(
+        |pipeline| &pipeline.sinks,
+        |(id, _)| vec![("sink", id.to_string())],
+    );
+    sinks.counter(
         "records_committed",
         "Records whose commit the target has confirmed",
-        committed,
+        |(_, (_, sink))| sink.committed,
     );
-    registry.register(
+    sinks.counter(
         "dead_letters",
         "Records that the sink has rejected",
-        letters,
+        |(_, (_, sink))| sink.dead_letters,
     );
-    registry.register(
+    sinks.gauge(
         "lag_records",
         "Records of completed checkpoints that the sink has not committed yet",
-        lag,
+        |(pipeline, (id, _))| pipeline.lag_of(id),
     );
-    registry.register(
+    sinks.gauge(
         "unconfirmed_transactions",
         "Transactions of completed checkpoints that the sink has not committed yet",
-        unconfirmed,
+        |(pipeline, (id, _))| pipeline.waiting_at(id).count() as u64,
     );
-    registry.register(
+    sinks.seconds(
         "refused_seconds",
         "How long the target has been rejecting records of a completed checkpoint, or 0",
-        refused,
+        |(pipeline, (id, _))| {
+            let refusal = pipeline.refusals.get(id);
+            Some(refusal.map_or(Duration::ZERO, |(since, _)| now - *since))
+        },
     );
-    registry.register(
+    sinks.seconds(
         "lag_seconds",
         "Age of the sink's oldest transaction with a pending commit, or 0 if there is none",
-        oldest,
+        |(pipeline, (id, _))| {
+            let ages = pipeline
+                .waiting_at(id)
+                .filter_map(|it| Some(it.prepared?.age(now)));
+            Some(ages.max().unwrap_or_default())
+        },
     );
-    registry.register(
+    sinks.seconds(
         "prepared_budget_seconds",
         "Time until the target may forget a transaction with a pending commit; absent if none can \
          expire",
-        left,
+        |(pipeline, (id, _))| {
+            pipeline
+                .waiting_at(id)
+                .filter_map(|it| it.prepared?.left(now))
+                .min()
+        },
     );
-}
-
-/// Registers the counter of sent parts, which only deferred sinks have.
-fn parts(registry: &mut Registry, progress: &Progress) {
-    let mut add = |name: &str, help: &str, value: fn(PartCounts) -> u64| {
-        let family: Family<MetricLabels, Counter> = Family::default();
-        for (labels, pipeline) in labels(progress) {
-            for (id, counts) in pipeline
-                .sinks
-                .iter()
-                .filter_map(|(id, sink)| Some((id, sink.parts?)))
-            {
-                family
-                    .get_or_create(&[labels.as_slice(), &[("sink", id.to_string())]].concat())
-                    .inc_by(value(counts));
-            }
-        }
-        registry.register(name, help, family);
-    };
-    add(
+    // Only deferred sinks have parts.
+    sinks.add(
         "parts_sent",
         "Parts (requests) that the target of a deferred sink has accepted, including those sent \
          again",
-        |counts| counts.sent,
+        <Counter>::inc_by,
+        |(_, (_, sink))| Some(sink.parts?.sent),
     );
 }
 
 fn windows(registry: &mut Registry, progress: &Progress) {
-    let [time, next_close]: [Family<MetricLabels, SecondsGauge>; 2] = Default::default();
-    let [open, keys, memory, held_back]: [Family<MetricLabels, CountGauge>; 4] = Default::default();
-    let late: Family<MetricLabels, Counter> = Family::default();
-    for (labels, window) in
-        labels(progress).filter_map(|(labels, pipeline)| Some((labels, pipeline.window.as_ref()?)))
-    {
-        for (family, time_ms) in [(&time, window.time_ms), (&next_close, window.next_close_ms)] {
-            if let Some(time_ms) = time_ms {
-                family.get_or_create(&labels).set(time_ms as f64 / 1000.0);
-            }
-        }
-        open.get_or_create(&labels).set(window.open_windows);
-        keys.get_or_create(&labels).set(window.keys);
-        memory
-            .get_or_create(&labels)
-            .set(window.memory_bytes.unwrap_or_default());
-        late.get_or_create(&labels).inc_by(window.late_records);
-        if let Some(split) = &window.held_back_by {
-            held_back
-                .get_or_create(&[labels, vec![("split", split.clone())]].concat())
-                .set(1);
-        }
-    }
-    registry.register(
+    let mut pipelines = Subjects::pipelines(registry, progress);
+    let mut windows = pipelines.parts(|pipeline| &pipeline.window, |_| Vec::new());
+    windows.add(
         "time_seconds",
         "The watermark, in seconds since 1970; absent until there is one",
-        time,
+        SecondsGauge::set,
+        |(_, window)| Some(window.time_ms? as f64 / 1000.0),
     );
-    registry.register(
+    windows.add(
         "next_close_seconds",
         "The end of the oldest open window, in seconds since 1970; absent if none is open",
-        next_close,
+        SecondsGauge::set,
+        |(_, window)| Some(window.next_close_ms? as f64 / 1000.0),
     );
-    registry.register(
+    let mut splits = windows.parts(
+        |(_, window)| &window.held_back_by,
+        |split| vec![("split", split.clone())],
+    );
+    splits.gauge(
         "held_back",
         "1 for the split that holds back the watermark",
-        held_back,
+        |_| 1,
     );
-    registry.register("open", "Open windows", open);
-    registry.register("keys", "Group keys, summed over the open windows", keys);
-    registry.register(
+    windows.gauge("open", "Open windows", |(_, window)| window.open_windows);
+    windows.gauge(
+        "keys",
+        "Group keys, summed over the open windows",
+        |(_, window)| window.keys,
+    );
+    windows.gauge(
         "memory_bytes",
         "Estimated memory of the open windows",
-        memory,
+        |(_, window)| window.memory_bytes.unwrap_or_default(),
     );
-    registry.register(
+    windows.counter(
         "late_records",
         "Late records since the window was added to the pipeline",
-        late,
+        |(_, window)| window.late_records,
     );
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use weir_pipeline::progress::SinkProgress;
+    use weir_pipeline::progress::{Blocked, PartCounts, SinkProgress};
     use weir_pipeline::window::WindowProgress;
 
     use weir_records::source::BlockCause;
