@@ -12,6 +12,7 @@
 //! | `prepare` | decodes a batch, applies the steps, and cuts the result to the sink's limits |
 //! | `output` | drives the writer instance of one sink |
 //! | `sink` | opens the instances of one sink, and commits and aborts its transactions |
+//! | `sender` | keeps the plugin instance of a deferred sink open |
 //! | `sending` | writes to a deferred sink with at-least-once delivery |
 //! | `spool_writer`, `deferred` | write and commit the spools of a deferred sink, for exactly-once delivery |
 //! | [`files`], `part_notes` | keep spools and notes in the job's shared storage, through the caller |
@@ -27,6 +28,7 @@ mod output;
 mod part_notes;
 mod prepare;
 pub mod requests;
+mod sender;
 mod sending;
 mod sink;
 mod spool_writer;
@@ -65,15 +67,13 @@ impl Worker {
     ) -> Result<(Self, Answer), WorkerError> {
         let answers = &config.answers;
         let part = |sink: &weir_protocol::SinkId, config: &SinkConfig, input, facts| {
-            let pipeline = open.pipeline.clone();
-            let config_json = config.config_json.clone();
             let request = OpenRequest {
-                pipeline,
+                pipeline: open.pipeline.clone(),
                 sink: sink.clone(),
                 lane: open.lane,
                 lanes: open.lanes,
                 input,
-                config_json,
+                config_json: config.config_json.clone(),
                 arrival: Arrival::default(),
             };
             WorkerSink::new(request, config, plugins, facts, answers.clone())
@@ -87,10 +87,7 @@ impl Worker {
         };
         let mut first = part(sink, &config.sink, config.inputs.sinks.clone(), facts)?;
         first.request.arrival.updates = config.updates;
-        let source_has_types = config
-            .source
-            .as_ref()
-            .is_some_and(|(source, _)| source.converts());
+        let source_has_types = source.is_some_and(|(source, _)| source.converts());
         if config.steps.types.id() != 0 || source_has_types {
             first.plugin = first.plugin.with_schemas(Vec::new());
         }

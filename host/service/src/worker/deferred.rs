@@ -3,17 +3,16 @@
 
 use std::sync::Arc;
 
-use weir_config::SinkConfig;
 use weir_config::worker::PartAnswer;
-use weir_engine::Plugin;
 use weir_pipeline::deferred::{
     CommitterSetup, Folder as _, Keys, SetAside, SpoolCommitter, spool_error, spool_name,
 };
 use weir_protocol::{Label, Transaction, Verdict};
-use weir_records::{Call, OpenRequest, PluginError, Profile, Sender, codes};
+use weir_records::{Call, OpenRequest, PluginError, Profile, codes};
 
 use super::files::CallerFiles;
 use super::part_notes::FileNotes;
+use super::sender::LazySender;
 use crate::spool_folder::SpoolFolder;
 
 /// What all deferred sinks of a worker share.
@@ -26,35 +25,23 @@ pub(super) struct SpoolSettings {
 
 /// The committer of one deferred sink.
 pub(super) struct DeferredCommitter {
-    plugin: Plugin,
-    request: OpenRequest,
-    config: SinkConfig,
+    sender: LazySender,
     pub(super) settings: SpoolSettings,
-    /// The plugin instance, which is opened on first use, and again after a crash.
-    sender: Option<Sender>,
     /// The commit that has failed last. Its retry knows which requests it has made.
     interrupted: Option<(Label, SpoolCommitter, Arc<FileNotes>)>,
 }
 
 impl DeferredCommitter {
-    pub(super) fn new(
-        plugin: Plugin,
-        request: OpenRequest,
-        config: SinkConfig,
-        settings: SpoolSettings,
-    ) -> Self {
+    pub(super) fn new(sender: LazySender, settings: SpoolSettings) -> Self {
         Self {
-            plugin,
-            request,
-            config,
+            sender,
             settings,
-            sender: None,
             interrupted: None,
         }
     }
 
     pub(super) async fn profile(&mut self) -> Result<Profile, PluginError> {
-        Ok(self.sender().await?.profile().clone())
+        Ok(self.sender.get().await?.profile().clone())
     }
 
     /// Sends the parts of a transaction. Also returns the number of records that it has set aside.
@@ -70,13 +57,13 @@ impl DeferredCommitter {
         }
         let label = &transaction.label;
         // The sender is opened first, so that its failure keeps the interrupted commit.
-        self.sender().await?;
+        self.sender.get().await?;
         let (committer, notes) = match self.interrupted.take() {
             Some((interrupted, committer, notes)) if interrupted == *label => (committer, notes),
             _ => self.new_commit(label),
         };
         match committer
-            .commit(self.sender().await?, transaction, handle)
+            .commit(self.sender.get().await?, transaction, handle)
             .await
         {
             Ok(verdict) => Ok((verdict, notes.records_set_aside())),
@@ -90,54 +77,49 @@ impl DeferredCommitter {
     /// Removes a spool. Fails with a conflict if parts of it may be at the target.
     pub(super) async fn abort(&mut self, label: &Label) -> Result<(), PluginError> {
         let files = &self.settings.files;
-        let failed = |error| spool_error(self.plugin.name(), files, Call::Abort, "remove", &error);
+        let failed = |error| {
+            spool_error(
+                self.sender.plugin.name(),
+                files,
+                Call::Abort,
+                "remove",
+                &error,
+            )
+        };
         let notes = FileNotes::new(files.clone(), label.clone(), Vec::new());
         if notes.has_begun().await.map_err(failed)? {
             let message = format!("the commit of {label} has begun");
-            return Err(self.error(Call::Abort, codes::PLUGIN_CONFLICT, message));
+            return Err(self
+                .sender
+                .error(Call::Abort, codes::PLUGIN_CONFLICT, message));
         }
         files.remove(&spool_name(label)).await.map_err(failed)
     }
 
     fn new_commit(&self, label: &Label) -> (SpoolCommitter, Arc<FileNotes>) {
         let files = self.settings.files.clone();
-        let OpenRequest { pipeline, sink, .. } = &self.request;
+        let OpenRequest { pipeline, sink, .. } = &self.sender.request;
         let answers = self.settings.answers.clone();
         let notes = Arc::new(FileNotes::new(files.clone(), label.clone(), answers));
         let committer = SpoolCommitter::new(CommitterSetup {
             pipeline: pipeline.clone(),
             sink: sink.clone(),
-            plugin_name: self.plugin.name().to_owned(),
+            plugin_name: self.sender.plugin.name().to_owned(),
             // The checkpoint holds the label, and the label has the random id of its writer. So the
             // keys survive a restore, and no other job has them.
             keys: Keys::new(label.as_str(), pipeline, sink),
             folder: Arc::new(files),
             notes: notes.clone(),
-            set_aside: self.config.set_aside.as_ref().map(|config| SetAside {
-                folder: Arc::new(SpoolFolder::at(&config.folder)),
-                at_most: config.at_most,
-            }),
+            set_aside: self
+                .sender
+                .config
+                .set_aside
+                .as_ref()
+                .map(|config| SetAside {
+                    folder: Arc::new(SpoolFolder::at(&config.folder)),
+                    at_most: config.at_most,
+                }),
         });
         (committer, notes)
-    }
-
-    async fn sender(&mut self) -> Result<&mut Sender, PluginError> {
-        if let Some(dead) = self.sender.take_if(|sender| !sender.usable()) {
-            dead.close().await?;
-        }
-        let sender = match self.sender.take() {
-            Some(sender) => sender,
-            None => {
-                let SinkConfig { grants, limits, .. } = &self.config;
-                self.plugin
-                    .open_sender(&self.request, grants, limits)
-                    .await?
-            }
-        };
-        Ok(self.sender.insert(sender))
-    }
-
-    fn error(&self, call: Call, code: weir_protocol::Code, message: String) -> PluginError {
-        PluginError::new(self.plugin.name(), call, code, message)
     }
 }

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_config::Report;
+use weir_pipeline::codes::{INTERNAL, PART_REFUSED, SPOOL_FOLDER};
 use weir_pipeline::stop::Stop;
 use weir_protocol::question::Question;
 use weir_protocol::{Code, SinkId};
+use weir_records::codes::{PART_UNKNOWN, PLUGIN_BAD_DATA, PLUGIN_CONFLICT};
 use weir_records::schema::Schema;
 use weir_records::source::SourceError;
 use weir_records::{Call, PluginError};
@@ -80,22 +82,14 @@ impl WorkerError {
         let call = Some(error.call());
         let retry_after = error.retry_after();
         let follows_progress = error.follows_progress();
+        let text = format!("sink {sink}: {error}");
         let message = match code {
-            // The host's message for a conflict speaks of its ledger, which a worker does not have.
-            weir_records::codes::PLUGIN_CONFLICT => format!("sink {sink}: {error}"),
-            weir_records::codes::PLUGIN_BAD_DATA if call == Some(Call::Send) => {
-                format!("sink {sink}: {error}. {REFUSED_PART_REMEDY}")
-            }
-            weir_records::codes::PLUGIN_BAD_DATA => {
-                format!("sink {sink}: {error}. {BAD_DATA_REMEDY}")
-            }
-            weir_pipeline::codes::PART_REFUSED => {
-                format!("sink {sink}: {error}. {WAITING_PART_REMEDY}")
-            }
-            // The host's remedies for these errors speak of its own commands and folders.
-            weir_records::codes::PART_UNKNOWN | weir_pipeline::codes::SPOOL_FOLDER => {
-                format!("sink {sink}: {error}")
-            }
+            // The host's messages for these errors speak of its ledger, commands and folders, which a
+            // worker does not have.
+            PLUGIN_CONFLICT | PART_UNKNOWN | SPOOL_FOLDER => text,
+            PLUGIN_BAD_DATA if call == Some(Call::Send) => format!("{text}. {REFUSED_PART_REMEDY}"),
+            PLUGIN_BAD_DATA => format!("{text}. {BAD_DATA_REMEDY}"),
+            PART_REFUSED => format!("{text}. {WAITING_PART_REMEDY}"),
             _ => Stop::from_plugin(sink, error).message,
         };
         Self {
@@ -140,10 +134,7 @@ impl From<&Report> for WorkerError {
             }
         });
         Self::new(
-            report
-                .errors()
-                .first()
-                .map_or(weir_pipeline::codes::INTERNAL, |error| error.code),
+            report.errors().first().map_or(INTERNAL, |error| error.code),
             lines.collect::<Vec<_>>().join("\n"),
         )
     }

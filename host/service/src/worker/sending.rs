@@ -9,16 +9,15 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use weir_config::SinkConfig;
-use weir_engine::Plugin;
 use weir_pipeline::codes::INTERNAL;
 use weir_pipeline::deferred::{Cutter, Keys, PartLimits};
 use weir_protocol::{Code, Label, Retry, Transaction, Verdict};
 use weir_records::{
-    AbortCall, Batch, Call, CommitCall, OpenRequest, PluginError, Prepared, Profile, Rejection,
-    SendCall, Sender, SinkInstance, Writer,
+    AbortCall, Batch, Call, CommitCall, PluginError, Prepared, Profile, Rejection, SendCall,
+    SinkInstance, Writer,
 };
 
+use super::sender::LazySender;
 use crate::clock;
 
 /// How long one part is retried, which is as long as the connector retries a commit. After that the
@@ -29,12 +28,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
 /// Presents a deferred sink's sender as a transactional sink instance.
 pub(super) struct DirectSender {
-    plugin: Plugin,
-    request: OpenRequest,
-    config: SinkConfig,
-    profile: Profile,
-    /// The plugin instance, or `None` after a failure has ended it.
-    sender: Option<Sender>,
+    sender: LazySender,
     /// The records of the open transaction that are not sent yet.
     cutter: Cutter,
     /// The number of parts that the open transaction has sent. The number goes into each
@@ -43,44 +37,30 @@ pub(super) struct DirectSender {
 }
 
 impl DirectSender {
-    pub(super) async fn open(
-        plugin: &Plugin,
-        request: &OpenRequest,
-        config: &SinkConfig,
-    ) -> Result<Self, PluginError> {
-        let sender = plugin
-            .open_sender(request, &config.grants, &config.limits)
-            .await?;
-        let profile = sender.profile().clone();
+    pub(super) async fn open(mut sender: LazySender) -> Result<Writer, PluginError> {
+        let profile = sender.get().await?.profile().clone();
         let cutter = Cutter::new(PartLimits::of(&profile));
-        Ok(Self {
-            plugin: plugin.clone(),
-            request: request.clone(),
-            config: config.clone(),
-            profile,
-            sender: Some(sender),
-            cutter,
-            sent: 0,
-        })
-    }
-
-    pub(super) fn into_writer(self) -> Writer {
         // The profile's limits apply to parts, which `cutter` makes, so batches may have any size.
         let profile = Profile {
             ends: true,
             gaps: false,
             max_batch_bytes: None,
             max_batch_records: None,
-            ..self.profile.clone()
+            ..profile
         };
-        let request = self.request.clone();
-        Writer::new(Box::new(self), profile, &request)
+        let request = sender.request.clone();
+        let instance = Self {
+            sender,
+            cutter,
+            sent: 0,
+        };
+        Ok(Writer::new(Box::new(instance), profile, &request))
     }
 
     /// Sends a part, and retries it under the same idempotency key while the error is transient.
     async fn send(&mut self, label: &Label, part: &[Batch]) -> Result<(), PluginError> {
-        let key = Keys::new(label.as_str(), &self.request.pipeline, &self.request.sink)
-            .of(self.sent, part);
+        let request = &self.sender.request;
+        let key = Keys::new(label.as_str(), &request.pipeline, &request.sink).of(self.sent, part);
         let began = clock::now();
         let mut pause = FIRST_PAUSE;
         let mut sent_before = None;
@@ -91,7 +71,7 @@ impl DirectSender {
             }
             tracing::warn!(
                 "sink {}: {error}; the part is sent again in {wait:?}",
-                self.request.sink
+                self.sender.request.sink
             );
             clock::sleep(wait).await;
             sent_before = Some(clock::now() - began);
@@ -107,22 +87,13 @@ impl DirectSender {
         part: &[Batch],
         sent_before: Option<Duration>,
     ) -> Result<(), PluginError> {
-        if let Some(dead) = self.sender.take_if(|sender| !sender.usable()) {
-            dead.close().await?;
-        }
-        let sender = match self.sender.take() {
-            Some(sender) => sender,
-            None => {
-                self.plugin
-                    .open_sender(&self.request, &self.config.grants, &self.config.limits)
-                    .await?
-            }
-        };
+        let input = &self.sender.request.input.clone();
         self.sender
-            .insert(sender)
+            .get()
+            .await?
             .send(SendCall {
                 key,
-                input: &self.request.input,
+                input,
                 part,
                 sent_before,
                 has_first_rules: false,
@@ -186,13 +157,10 @@ impl SinkInstance for DirectSender {
     }
 
     fn misuse(&self, call: Call, code: Code, message: String) -> PluginError {
-        PluginError::new(self.plugin.name(), call, code, message)
+        self.sender.error(call, code, message)
     }
 
-    async fn close(mut self: Box<Self>) -> Result<(), PluginError> {
-        let Some(sender) = self.sender.take() else {
-            return Ok(());
-        };
-        sender.close().await
+    async fn close(self: Box<Self>) -> Result<(), PluginError> {
+        self.sender.close().await
     }
 }

@@ -19,6 +19,7 @@ use weir_records::{
 use super::WorkerError;
 use super::answers::{Answer, WorkerSinkProfile};
 use super::deferred::{DeferredCommitter, SpoolSettings};
+use super::sender::LazySender;
 use super::sending::DirectSender;
 use super::spool_writer::SpoolWriter;
 use crate::endpoints::Plugins;
@@ -73,12 +74,16 @@ impl WorkerSink {
         if !self.plugin.is_deferred() {
             return;
         }
-        self.deferred = Some(DeferredCommitter::new(
-            self.plugin.clone(),
-            self.request.clone(),
-            self.config.clone(),
-            settings.clone(),
-        ));
+        self.deferred = Some(DeferredCommitter::new(self.sender(), settings.clone()));
+    }
+
+    fn sender(&self) -> LazySender {
+        LazySender {
+            plugin: self.plugin.clone(),
+            request: self.request.clone(),
+            config: self.config.clone(),
+            instance: None,
+        }
     }
 
     /// The profile of the sink's committer.
@@ -93,10 +98,7 @@ impl WorkerSink {
     pub(super) fn describe(&self, mut profile: Profile) -> WorkerSinkProfile {
         // Flink stores only `target`. The names with passwords stay in `also_known_as`, because
         // Flink state from Weir 0.3.0 contains them.
-        let given: Vec<String> = [profile.target.clone()]
-            .into_iter()
-            .chain(profile.also_known_as.drain(..))
-            .collect();
+        let given = [vec![profile.target.clone()], profile.also_known_as].concat();
         profile.target = self.plugin.stored_name(&profile.target);
         profile.also_known_as = given
             .into_iter()
@@ -144,9 +146,7 @@ impl WorkerSink {
                     SpoolWriter::open(self.plugin.name(), &self.request, &profile, files.clone())
                 })
             }
-            Some(_) => DirectSender::open(&self.plugin, &self.request, &self.config)
-                .await
-                .map(DirectSender::into_writer),
+            Some(_) => DirectSender::open(self.sender()).await,
             None => self.plugin.open_writer(&self.request, grants, limits).await,
         };
         opened.map_err(|error| self.failed(error))

@@ -58,15 +58,7 @@ impl EpochWriter {
         parts: &[WorkerSink],
         config: WorkerConfig,
     ) -> Result<Self, WorkerError> {
-        let WorkerConfig {
-            steps,
-            answers,
-            inputs,
-            source,
-            dead_letter,
-            drops_unreadable,
-            ..
-        } = config;
+        let WorkerConfig { steps, inputs, .. } = config;
         let chain = if steps.before.is_empty() {
             None
         } else {
@@ -79,7 +71,7 @@ impl EpochWriter {
         )
         .await?;
         let mut letters = None;
-        if let Some((part, (_, limits))) = parts.get(1).zip(dead_letter) {
+        if let Some((part, (_, limits))) = parts.get(1).zip(config.dead_letter) {
             let stream = LetterStream::new(
                 part.request.pipeline.clone(),
                 part.request.sink.clone(),
@@ -87,17 +79,18 @@ impl EpochWriter {
             );
             letters = Some((SinkOutput::open(part).await?, stream));
         }
-        let decoder = source
+        let decoder = config
+            .source
             .map(|(source, folder)| BatchDecoder::new(source, &folder, sink.profile.schemas))
             .transpose()?;
         let declared = Declared::new(&steps, &inputs, &sink.sink);
         Ok(Self {
             prepare: BatchPreparer::new(decoder, chain, declared, &sink.profile),
             steps,
-            answers,
+            answers: config.answers,
             sink,
             letters,
-            drops_unreadable,
+            drops_unreadable: config.drops_unreadable,
             state: EpochState::Idle,
         })
     }
