@@ -335,14 +335,10 @@ async fn checkpoint(
         }
     };
     let pipelines = host.checkpoints.pipelines();
-    let known = || pipelines.iter().map(PipelineId::as_str);
-    let Some(pipeline) = PipelineId::try_from(pipeline)
-        .ok()
-        .filter(|id| known().any(|known| known == id.as_str()))
-    else {
+    let Some(pipeline) = pipelines.iter().find(|id| id.as_str() == pipeline) else {
         let message = format!(
             "this host does not run that pipeline; it has {}",
-            weir_config::list(known())
+            weir_config::list(pipelines.iter().map(PipelineId::as_str))
         );
         return failure(
             StatusCode::NOT_FOUND,
@@ -350,40 +346,31 @@ async fn checkpoint(
             &message,
         );
     };
+    let not_made = |why: &str| failure(StatusCode::CONFLICT, codes::CHECKPOINT_NOT_MADE, why);
     let holder = host.progress.borrow().standing_by.clone();
     if let Some(holder) = holder {
         let message = format!(
             "this host stands by: {holder} holds the ledger's lease; send the request to that host"
         );
-        return failure(StatusCode::CONFLICT, codes::CHECKPOINT_NOT_MADE, &message);
+        return not_made(&message);
     }
     let state = host
         .progress
         .borrow()
         .pipelines
-        .get(&pipeline)
+        .get(pipeline)
         .map(|one| one.state);
     if state == Some(PipelineState::Paused) {
         let message = format!("pipeline {pipeline} is paused; run `weir resume {pipeline}`");
-        return failure(StatusCode::CONFLICT, codes::CHECKPOINT_NOT_MADE, &message);
+        return not_made(&message);
     }
-    match tokio::time::timeout(timeout, host.checkpoints.checkpoint(&pipeline)).await {
+    match tokio::time::timeout(timeout, host.checkpoints.checkpoint(pipeline)).await {
         Ok(Ok(epoch)) => json_response(
             StatusCode::OK,
             &json!({ "pipeline": pipeline, "epoch": epoch }),
         ),
-        Ok(Err(CheckpointError::Failed(_))) if host.hides_values => {
-            failure(StatusCode::CONFLICT, codes::CHECKPOINT_NOT_MADE, HIDDEN)
-        }
-        Ok(Err(
-            why @ (CheckpointError::NoPipeline(_)
-            | CheckpointError::Ended
-            | CheckpointError::Failed(_)),
-        )) => failure(
-            StatusCode::CONFLICT,
-            codes::CHECKPOINT_NOT_MADE,
-            &format!("pipeline {pipeline}: {why}"),
-        ),
+        Ok(Err(CheckpointError::Failed(_))) if host.hides_values => not_made(HIDDEN),
+        Ok(Err(why)) => not_made(&format!("pipeline {pipeline}: {why}")),
         Err(_) => {
             let message = format!(
                 "pipeline {pipeline} did not commit the checkpoint within {} and keeps trying; \

@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use weir_config::{Config, PipelineConfig, SinkConfig, StateBucket, StateLocation};
-use weir_ledger::{Holder, LedgerReader};
+use weir_ledger::{Holder, LedgerError, LedgerReader};
 use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
@@ -65,6 +65,11 @@ pub struct Problem {
 }
 
 impl Findings {
+    /// Adds the problem that a pipeline would stop.
+    fn stop(&mut self, id: &PipelineId, stop: Stop) {
+        self.problems.push(Problem::of(Some(id), stop));
+    }
+
     /// Adds each warning as a note that names its pipeline.
     fn warn(&mut self, id: &PipelineId, warnings: impl IntoIterator<Item = String>) {
         for warning in warnings {
@@ -74,6 +79,14 @@ impl Findings {
 }
 
 impl Problem {
+    fn new(pipeline: &PipelineId, code: Code, message: String) -> Self {
+        Self {
+            pipeline: Some(pipeline.clone()),
+            code,
+            message,
+        }
+    }
+
     fn of(pipeline: Option<&PipelineId>, stop: Stop) -> Self {
         let mut message = stop.message;
         if stop.question.is_some() {
@@ -95,11 +108,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
     let mut labels = labels::LabelStores::default();
     for (id, pipeline) in &config.pipelines {
         let source = pipeline.source.kind();
-        let problem = |message| Problem {
-            pipeline: Some(id.clone()),
-            code: weir_config::codes::CONFIG_BAD_VALUE,
-            message,
-        };
+        let problem = |message| Problem::new(id, weir_config::codes::CONFIG_BAD_VALUE, message);
         findings.problems.extend(source.too_much().map(problem));
         findings.warn(id, source.warnings());
         if let Some(window) = &pipeline.settings.steps.window {
@@ -113,21 +122,15 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,
             Err(error) => {
-                findings
-                    .problems
-                    .push(Problem::of(Some(id), Stop::from_discovery(error)));
+                findings.stop(id, Stop::from_discovery(error));
                 continue;
             }
         };
         for (sink, sink_config) in pipeline.all_sinks() {
-            findings
-                .notes
-                .extend(sink_config.implied_grant.iter().map(|line| {
-                    format!(
-                        "pipeline {id}: sink {sink} is granted `{line}`, because its config needs \
-                         it"
-                    )
-                }));
+            if let Some(line) = &sink_config.implied_grant {
+                let note = format!("sink {sink} is granted `{line}`, because its config needs it");
+                findings.warn(id, [note]);
+            }
             let Some(asked) = endpoints.sink(sink.clone(), sink_config, &inputs) else {
                 continue;
             };
@@ -202,7 +205,8 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
     let mut findings = stay_offline(config, plugins).await;
     let mut stored = match read_ledger(config, plugins, &mut findings).await {
         Ok(stored) => stored,
-        Err(stop) => {
+        Err(error) => {
+            let stop = Stop::from_ledger(error);
             findings.problems.push(Problem::of(None, stop));
             BTreeMap::new()
         }
@@ -222,7 +226,7 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
         .notes
         .extend(connections::warnings(config, plugins, &findings));
     for (id, stop) in config.patterns.values().flat_map(|it| &it.problems) {
-        findings.problems.push(Problem::of(Some(id), stop.clone()));
+        findings.stop(id, stop.clone());
     }
     findings.problems.dedup();
     findings
@@ -250,11 +254,9 @@ async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, findings
             "cannot keep the window's state in {}: {error}",
             place.bucket()
         );
-        findings.problems.push(Problem {
-            pipeline: Some(id.clone()),
-            code: codes::STATE_FOLDER,
-            message,
-        });
+        findings
+            .problems
+            .push(Problem::new(id, codes::STATE_FOLDER, message));
     }
 }
 
@@ -264,11 +266,8 @@ async fn read_ledger(
     config: &Config,
     plugins: &Plugins,
     findings: &mut Findings,
-) -> Result<BTreeMap<PipelineId, StoredPipeline>, Stop> {
-    let Some(reader) = ledger::open_reader(&config.ledger)
-        .await
-        .map_err(Stop::from_ledger)?
-    else {
+) -> Result<BTreeMap<PipelineId, StoredPipeline>, LedgerError> {
+    let Some(reader) = ledger::open_reader(&config.ledger).await? else {
         findings.notes.push(format!(
             "there is no ledger at {} yet; the first run creates it",
             config.ledger
@@ -279,7 +278,7 @@ async fn read_ledger(
         Some(facts) => Ok(Some((facts, reader.times(id).await?))),
         None => Ok(None),
     };
-    let known = reader.pipelines().await.map_err(Stop::from_ledger)?;
+    let known = reader.pipelines().await?;
     findings
         .notes
         .extend(unrelated_holder(&*reader, config).await);
@@ -291,16 +290,14 @@ async fn read_ledger(
         match judged {
             Ok(missing) => {
                 findings.notes.extend(missing.warning());
-                findings.problems.extend(
-                    missing
-                        .refusal()
-                        .map(|stop| Problem::of(Some(&missing.pipeline), stop)),
-                );
+                if let Some(stop) = missing.refusal() {
+                    findings.stop(&missing.pipeline, stop);
+                }
             }
             Err(unknown) => findings.notes.push(unknown),
         }
     }
-    let asked = reader.questions().await.map_err(Stop::from_ledger)?;
+    let asked = reader.questions().await?;
     for (id, pipeline) in &configured {
         if pipeline.settings.steps.window.is_none() {
             continue;
@@ -311,19 +308,17 @@ async fn read_ledger(
             || reader.peek(id),
         )
         .await;
-        findings
-            .problems
-            .extend(checked.err().map(|stop| Problem::of(Some(id), stop)));
+        if let Err(stop) = checked {
+            findings.stop(id, stop);
+        }
     }
     let mut stored = BTreeMap::new();
     for (id, pipeline) in &config.pipelines {
         let answers = questions::answers(&asked, id, &pipeline.settings);
-        let read = StoredPipeline::read(&*reader, id, answers).await;
-        let mut read = read.map_err(Stop::from_ledger)?;
+        let mut read = StoredPipeline::read(&*reader, id, answers).await?;
         let is_new = known.iter().all(|summary| summary.pipeline != *id);
         for other in missing::names(&configured, &known).filter(|_| is_new) {
-            read.missing
-                .extend(reader.peek(other).await.map_err(Stop::from_ledger)?);
+            read.missing.extend(reader.peek(other).await?);
         }
         stored.insert(id.clone(), read);
     }
@@ -355,9 +350,5 @@ fn check_budget(
         profile.prepared_lifetime?,
         config.limits.call,
     )?;
-    Some(Problem {
-        pipeline: Some(id.clone()),
-        code: codes::CONFIG_EXPIRY_BUDGET,
-        message,
-    })
+    Some(Problem::new(id, codes::CONFIG_EXPIRY_BUDGET, message))
 }

@@ -103,22 +103,16 @@ impl ConfiguredPipeline {
         config: &Config,
         plugins: &Plugins,
     ) -> Self {
-        let folder = config.folder.clone();
-        let source_state = SourceState::default();
-        let stores = StateStores::default();
-        let is_shared = matches!(config.ledger, LedgerConfig::Postgres { .. });
-        let id_conflicts = id_conflicts(id, pipeline, config, plugins);
-        let plugins = plugins.clone();
         Self {
             id: id.clone(),
             config: pipeline.clone(),
-            folder,
-            plugins,
-            source_state,
-            stores,
-            is_shared,
+            folder: config.folder.clone(),
+            plugins: plugins.clone(),
+            source_state: SourceState::default(),
+            stores: StateStores::default(),
+            is_shared: matches!(config.ledger, LedgerConfig::Postgres { .. }),
             queue: None,
-            id_conflicts,
+            id_conflicts: id_conflicts(id, pipeline, config, plugins),
             siblings: config
                 .pipelines
                 .keys()

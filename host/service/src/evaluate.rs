@@ -66,11 +66,10 @@ pub async fn evaluate(
         before.apply(records).await?
     };
     let Some(step) = &steps.window else {
-        let format = before.output().clone();
         return Ok(Evaluation {
             records: traces(records, &passed, &[]),
             rows: None,
-            format,
+            format: before.output().clone(),
             warnings: steps.missing_fields(1).collect(),
         });
     };

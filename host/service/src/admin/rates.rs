@@ -34,47 +34,35 @@ pub(super) struct RateSample {
 pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Rates> {
     let (rates, receiver) = watch::channel(Rates::new());
     tokio::spawn(async move {
-        let mut samples = VecDeque::from([(clock::now(), BTreeMap::new())]);
+        let mut samples = VecDeque::from([(clock::now(), BTreeMap::<_, u64>::new())]);
         while !rates.is_closed() {
             clock::sleep(SAMPLE_EVERY).await;
             let now = clock::now();
-            let read: BTreeMap<_, _> = progress
-                .borrow()
-                .pipelines
-                .iter()
-                .map(|(id, pipeline)| (id.clone(), pipeline.records))
-                .collect();
+            let mut read = BTreeMap::new();
+            let mut new = BTreeMap::new();
             if let Some((then, before)) = samples.back() {
-                let rate = |id, records: u64| {
-                    records.saturating_sub(before.get(id).copied().unwrap_or(0)) as f64
-                        / (now - *then).as_secs_f64()
-                };
-                let backlog = |id| {
-                    let progress = progress.borrow();
-                    let pipeline = progress.pipelines.get(id)?;
-                    pipeline
-                        .knows_backlog(now)
-                        .then_some((pipeline.lag, pipeline.unread_bytes))
-                };
-                let mut new = Vec::new();
-                for (id, records) in &read {
-                    let (lag, unread_bytes) = backlog(id).unwrap_or_default();
+                for (id, pipeline) in &progress.borrow().pipelines {
+                    let records = pipeline
+                        .records
+                        .saturating_sub(before.get(id).copied().unwrap_or(0));
+                    let knows_backlog = pipeline.knows_backlog(now);
                     let sample = RateSample {
-                        rate: rate(id, *records),
-                        lag,
-                        unread_bytes,
+                        rate: records as f64 / (now - *then).as_secs_f64(),
+                        lag: pipeline.lag.filter(|_| knows_backlog),
+                        unread_bytes: pipeline.unread_bytes.filter(|_| knows_backlog),
                     };
-                    new.push((id, sample));
+                    read.insert(id.clone(), pipeline.records);
+                    new.insert(id.clone(), sample);
                 }
-                rates.send_modify(|all| {
-                    all.retain(|id, _| read.contains_key(id));
-                    for (id, sample) in new {
-                        let history = all.entry(id.clone()).or_default();
-                        history.push_front(sample);
-                        history.truncate(HISTORY);
-                    }
-                });
             }
+            rates.send_modify(|all| {
+                all.retain(|id, _| new.contains_key(id));
+                for (id, sample) in new {
+                    let history = all.entry(id).or_default();
+                    history.push_front(sample);
+                    history.truncate(HISTORY);
+                }
+            });
             samples.push_front((now, read));
             samples.truncate(WINDOW);
         }

@@ -12,7 +12,7 @@ pub(super) fn warnings(pipeline: &PipelineConfig) -> Vec<String> {
     }
     let mut warnings = Vec::new();
     for (id, sink) in &pipeline.sinks {
-        let config: Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
+        let config = sink.config();
         let applies_deletes = config.get("deleted").is_some_and(Value::is_string);
         if config.get("deleted").is_none() {
             warnings.push(format!(

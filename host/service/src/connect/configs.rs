@@ -45,13 +45,9 @@ pub async fn mistakes(endpoints: &ConfiguredPipeline) -> Vec<Problem> {
         };
         let named = Reach::of(plugin)
             .unwrap_or_default()
-            .named(&config.config_json.parse().unwrap_or_default());
+            .named(&config.config());
         let opened = sink.open_without_network().await;
-        let missing_grant = if named.is_outside(&config.grants) {
-            named.line()
-        } else {
-            None
-        };
+        let missing_grant = named.line().filter(|_| named.is_outside(&config.grants));
         match (opened, missing_grant) {
             (Err(error), _) if error.code() == PLUGIN_REFUSED => {
                 problems.push(Problem::of(pipeline, Stop::from_plugin(&id, error)))
@@ -60,11 +56,7 @@ pub async fn mistakes(endpoints: &ConfiguredPipeline) -> Vec<Problem> {
                 let message = format!(
                     "sink {id} has no grant to connect to the server in its config; add `{line}`"
                 );
-                problems.push(Problem {
-                    pipeline: pipeline.cloned(),
-                    code: CONFIG_GRANT_MISSING,
-                    message,
-                });
+                problems.push(Problem::new(&endpoints.id, CONFIG_GRANT_MISSING, message));
             }
             _ => {}
         }

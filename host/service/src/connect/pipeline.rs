@@ -89,7 +89,7 @@ pub(super) async fn check_pipeline(
             ));
             return;
         }
-        Err(stop) => return findings.problems.push(Problem::of(Some(id), stop)),
+        Err(stop) => return findings.stop(id, stop),
     };
     // The fields of a sample would mix all tables.
     if !endpoints.is_routed() {
@@ -102,8 +102,7 @@ pub(super) async fn check_pipeline(
         reads_all: plans,
     };
     decided.extend(sample::decided(known));
-    let is_routed = endpoints.is_routed();
-    let scanned = if is_routed {
+    let scanned = if endpoints.is_routed() {
         findings.notes.push(format!(
             "pipeline {id}: each routed table is checked against its records when they arrive"
         ));
@@ -114,9 +113,7 @@ pub(super) async fn check_pipeline(
     let (next, wanted) = match check_range(endpoints, &decided).await.and(scanned) {
         Ok(next) => next,
         Err(error) => {
-            return findings
-                .problems
-                .push(Problem::of(Some(id), Stop::from_discovery(error)));
+            return findings.stop(id, Stop::from_discovery(error));
         }
     };
     let trial = RecordTrial::of(endpoints, &inputs, &decided, wanted).await;
@@ -141,9 +138,7 @@ pub(super) async fn check_pipeline(
     }
     match source.probe(replay_within).await {
         Ok(warnings) => findings.warn(id, warnings),
-        Err(error) => findings
-            .problems
-            .push(Problem::of(Some(id), Stop::from_discovery(error))),
+        Err(error) => findings.stop(id, Stop::from_discovery(error)),
     }
     if known.is_none() && !stored.answers.allows_new_start() {
         let manifest = manifest(&endpoints.config.settings, source.identity(), sinks.clone());
@@ -221,9 +216,7 @@ async fn probe_sinks(
                 sinks.push(entry);
             }
             Err(error) => {
-                findings
-                    .problems
-                    .push(Problem::of(Some(id), Stop::from_plugin(&sink, error)));
+                findings.stop(id, Stop::from_plugin(&sink, error));
                 // The sink's target is unknown, so assume that it has not changed.
                 sinks.extend(facts.and_then(|facts| facts.manifest.sink(&sink)).cloned());
             }
@@ -261,7 +254,7 @@ fn compare_with_ledger(
                 None => findings.warn(id, question.map(|it| it.message)),
             }
         }
-        Err(error) => findings.problems.push(Problem::of(Some(id), error.into())),
+        Err(error) => findings.stop(id, error.into()),
     }
 }
 

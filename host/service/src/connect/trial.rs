@@ -91,13 +91,7 @@ impl RecordTrial {
             let message = format!(
                 "{records} at the beginning of the input would reach no sink. The first: {first}"
             );
-            report(
-                endpoints,
-                endpoints.config.dead_letter.is_some(),
-                *code,
-                message,
-                findings,
-            );
+            report(endpoints, *code, message, findings);
         }
     }
 
@@ -124,8 +118,7 @@ impl RecordTrial {
         let message = format!(
             "sink {sink} would reject {count} of the next {tried}. The first is {first}: {why}"
         );
-        let continues = endpoints.config.dead_letter.is_some();
-        report(endpoints, continues, RECORD_REJECTED, message, findings);
+        report(endpoints, RECORD_REJECTED, message, findings);
     }
 
     /// Reads up to `MAX_RECORDS` records from the first split that has any.
@@ -187,20 +180,12 @@ impl RecordTrial {
 
 /// Reports rejected records. If the pipeline would make dead letters of them, they are only a
 /// note; otherwise they are a problem.
-fn report(
-    endpoints: &ConfiguredPipeline,
-    continues: bool,
-    code: Code,
-    message: String,
-    findings: &mut Findings,
-) {
-    if continues {
+fn report(endpoints: &ConfiguredPipeline, code: Code, message: String, findings: &mut Findings) {
+    if endpoints.config.dead_letter.is_some() {
         findings.warn(&endpoints.id, [message]);
     } else {
-        findings.problems.push(Problem {
-            pipeline: Some(endpoints.id.clone()),
-            code,
-            message,
-        });
+        findings
+            .problems
+            .push(Problem::new(&endpoints.id, code, message));
     }
 }

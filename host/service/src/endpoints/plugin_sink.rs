@@ -59,16 +59,13 @@ impl ConfiguredPipeline {
     /// Why this pipeline may deliver the records of a key out of order, or `None` if it keeps their
     /// order.
     fn missing_order(&self) -> Option<String> {
-        let of_replay = self
-            .queue
-            .as_ref()
-            .map(|_| "a replayed dead letter arrives after newer records".to_owned());
-        of_replay.or_else(|| {
-            self.config
-                .source
-                .kind()
-                .missing_order(self.config.settings.lanes)
-        })
+        if self.queue.is_some() {
+            return Some("a replayed dead letter arrives after newer records".to_owned());
+        }
+        self.config
+            .source
+            .kind()
+            .missing_order(self.config.settings.lanes)
     }
 
     /// Builds the sink `id` of this pipeline. Returns `None` if its plugin is not loaded, which a
@@ -77,9 +74,8 @@ impl ConfiguredPipeline {
         let takes_dead_letters = id.as_str() == DEAD_LETTER_SINK;
         let queue = self.queue.as_ref().map(|source| &source.queue);
         let gets_letters = takes_dead_letters || queue.is_some_and(queue::has_late_letters);
-        let takes_late = self
-            .config
-            .settings
+        let settings = &self.config.settings;
+        let takes_late = settings
             .steps
             .window
             .as_ref()
@@ -91,22 +87,22 @@ impl ConfiguredPipeline {
         };
         // Order does not matter for a window's rows, which one lane writes, or for dead letters,
         // which never replace each other.
-        let needs_order = !gets_letters && self.config.settings.steps.window.is_none();
+        let needs_order = !gets_letters && settings.steps.window.is_none();
         let server = servers::address(config, &self.plugins).map(|address| servers::at(&address));
         if let Some((server, loads)) = server.as_ref().zip(servers::loads(config, &self.plugins)) {
             server.spares(loads);
         }
         let has_filled = Arc::<AtomicBool>::default();
         // Under at-most-once, a commit is never repeated, so the sink would not get an answer.
-        let refused_rows = (self.config.settings.delivery != Delivery::AtMostOnce)
-            .then(Arc::<RefusedRowsInbox>::default);
+        let refused_rows =
+            (settings.delivery != Delivery::AtMostOnce).then(Arc::<RefusedRowsInbox>::default);
         let fixed_schema =
             (gets_letters && config.creates_table()).then(|| Arc::new(dead_letters::schema()));
         let plugin = self.plugins.get(&config.plugin)?.with_table(TableFacts {
             declared: fixed_schema
                 .as_deref()
                 .cloned()
-                .unwrap_or_else(|| self.config.settings.steps.declared_for(&id)),
+                .unwrap_or_else(|| settings.steps.declared_for(&id)),
             first_records: Vec::new(),
             separator: self.config.source.kind().separator(&self.source_state),
             has_filled: has_filled.clone(),
@@ -138,7 +134,7 @@ impl ConfiguredPipeline {
             } else {
                 input.clone()
             },
-            lanes: self.config.settings.all_lanes(),
+            lanes: settings.all_lanes(),
             takes_dead_letters,
             missing_order: if needs_order {
                 self.missing_order()
@@ -223,12 +219,15 @@ impl PluginSink {
         self.profile_with(&grants).await
     }
 
-    async fn profile_with(&self, grants: &Grants) -> Result<Profile, PluginError> {
-        let committer = self
-            .plugin
+    async fn committer_with(&self, grants: &Grants) -> Result<Committer, PluginError> {
+        self.plugin
             .only_to_commit()
             .open_committer(&self.request(Lane(0)), grants, &self.config.limits)
-            .await?;
+            .await
+    }
+
+    async fn profile_with(&self, grants: &Grants) -> Result<Profile, PluginError> {
+        let committer = self.committer_with(grants).await?;
         let profile = committer.profile().clone();
         committer.close().await?;
         Ok(profile)
@@ -257,7 +256,7 @@ impl PluginSink {
             };
         };
         reach
-            .http_servers(&self.config.config_json.parse().unwrap_or_default())
+            .http_servers(&self.config.config())
             .into_iter()
             .filter(|address| self.config.grants.allows_http(&address.host, address.port))
             .collect()
@@ -435,15 +434,7 @@ impl Sink for PluginSink {
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {
         let _connection = self.admit_open().await;
-        let committer = self
-            .plugin
-            .only_to_commit()
-            .open_committer(
-                &self.request(Lane(0)),
-                &self.config.grants,
-                &self.config.limits,
-            )
-            .await?;
+        let committer = self.committer_with(&self.config.grants).await?;
         if let Some(server) = &self.server {
             server.spares(
                 committer

@@ -56,7 +56,7 @@ impl StatusPage<'_> {
             root: "../",
             severity: health.severity,
             summary: format!("{id}: {}", health.state),
-            controls: html! { p { a href={ "../" (self.search_query()) } { "← All pipelines" } } },
+            controls: self.link_to_overview(),
             content,
         })
     }
@@ -67,9 +67,13 @@ impl StatusPage<'_> {
             root: "../",
             severity: Severity::Troubled,
             summary: "No such pipeline".to_owned(),
-            controls: html! { p { a href={ "../" (self.search_query()) } { "← All pipelines" } } },
+            controls: self.link_to_overview(),
             content: html! { p { "This host does not run a pipeline " code { (name) } "." } },
         })
+    }
+
+    fn link_to_overview(&self) -> Markup {
+        html! { p { a href={ "../" (self.search_query()) } { "← All pipelines" } } }
     }
 
     fn figures(&self, id: &PipelineId, pipeline: &PipelineProgress) -> Markup {
