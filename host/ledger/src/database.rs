@@ -174,10 +174,9 @@ impl<D: Database> Ledger for D {
     }
 
     async fn write_status(&self, holder: &Holder, host_status: &[u8]) -> Result<(), LedgerError> {
-        transact(self, Work::Heartbeat, Step::WriteStatus, async |sql| {
-            write::write_status(sql, holder, host_status).await
-        })
-        .await
+        let mut session = self.begin(Work::Heartbeat).await?;
+        let written = write::write_status(session.conn(), holder, host_status).await;
+        session.finish(written, Step::WriteStatus).await
     }
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {
@@ -198,17 +197,15 @@ impl<D: Database> Ledger for D {
     }
 
     async fn pause(&self, pipeline: &PipelineId) -> Result<(), LedgerError> {
-        transact(self, Work::HostWrite, Step::WritePause, async |sql| {
-            pause::add(sql, pipeline).await
-        })
-        .await
+        let mut session = self.begin(Work::HostWrite).await?;
+        let written = pause::add(session.conn(), pipeline).await;
+        session.finish(written, Step::WritePause).await
     }
 
     async fn resume(&self, pipeline: &PipelineId) -> Result<bool, LedgerError> {
-        transact(self, Work::HostWrite, Step::WritePause, async |sql| {
-            pause::remove(sql, pipeline, self.pause_scope()).await
-        })
-        .await
+        let mut session = self.begin(Work::HostWrite).await?;
+        let written = pause::remove(session.conn(), pipeline, self.pause_scope()).await;
+        session.finish(written, Step::WritePause).await
     }
 
     fn for_paused(self: Arc<Self>, pipeline: &PipelineId) -> Arc<dyn Ledger> {
@@ -270,13 +267,9 @@ impl<D: Database> Ledger for D {
         generation: Generation,
         manifest: &Manifest,
     ) -> Result<(), LedgerError> {
-        transact(
-            self,
-            Work::Write(pipeline),
-            Step::RaiseGeneration,
-            async |sql| write::extend_manifest(sql, pipeline, generation, manifest).await,
-        )
-        .await
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::extend_manifest(session.conn(), pipeline, generation, manifest).await;
+        session.finish(written, Step::RaiseGeneration).await
     }
 
     async fn replace_names(
@@ -319,10 +312,9 @@ impl<D: Database> Ledger for D {
         generation: Generation,
         confirmations: &[Confirmation],
     ) -> Result<(), LedgerError> {
-        transact(self, Work::Write(pipeline), Step::Confirm, async |sql| {
-            write::confirm(sql, pipeline, generation, confirmations).await
-        })
-        .await
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::confirm(session.conn(), pipeline, generation, confirmations).await;
+        session.finish(written, Step::Confirm).await
     }
 
     async fn replace(
@@ -331,10 +323,9 @@ impl<D: Database> Ledger for D {
         generation: Generation,
         replacement: &Replacement,
     ) -> Result<Durable<Replacement>, LedgerError> {
-        let mark = transact(self, Work::Write(pipeline), Step::Replace, async |sql| {
-            write::replace(sql, pipeline, generation, replacement).await
-        })
-        .await?;
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::replace(session.conn(), pipeline, generation, replacement).await;
+        let mark = session.finish(written, Step::Replace).await?;
         self.note(pipeline, mark).await;
         Ok(vouch(replacement.clone()))
     }
@@ -346,15 +337,17 @@ impl<D: Database> Ledger for D {
         attempt: &AttemptRecord,
         aborted: &[Label],
     ) -> Result<(), LedgerError> {
-        transact(
-            self,
-            Work::Write(pipeline),
-            Step::RecordAttempt,
-            async |sql| {
-                write::attempt(sql, self.id(), pipeline, generation, attempt, aborted).await
-            },
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::attempt(
+            session.conn(),
+            self.id(),
+            pipeline,
+            generation,
+            attempt,
+            aborted,
         )
-        .await
+        .await;
+        session.finish(written, Step::RecordAttempt).await
     }
 
     async fn save_scan_state(
@@ -388,13 +381,9 @@ impl<D: Database> Ledger for D {
         generation: Generation,
         history: &[u8],
     ) -> Result<(), LedgerError> {
-        transact(
-            self,
-            Work::Write(pipeline),
-            Step::SaveSchemaHistory,
-            async |sql| schema_history::save(sql, pipeline, generation, history).await,
-        )
-        .await
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = schema_history::save(session.conn(), pipeline, generation, history).await;
+        session.finish(written, Step::SaveSchemaHistory).await
     }
 
     async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
@@ -410,10 +399,10 @@ impl<D: Database> Ledger for D {
         added: &[Note],
         removed: &[Note],
     ) -> Result<(), LedgerError> {
-        transact(self, Work::Write(pipeline), Step::WriteNotes, async |sql| {
-            write::write_notes(sql, pipeline, generation, added, removed).await
-        })
-        .await
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written =
+            write::write_notes(session.conn(), pipeline, generation, added, removed).await;
+        session.finish(written, Step::WriteNotes).await
     }
 
     async fn store_late_letters(
@@ -422,10 +411,9 @@ impl<D: Database> Ledger for D {
         generation: Generation,
         late: &LateLetters,
     ) -> Result<(), LedgerError> {
-        transact(self, Work::Write(pipeline), Step::WriteNotes, async |sql| {
-            store_late(sql, pipeline, generation, late).await
-        })
-        .await
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = store_late(session.conn(), pipeline, generation, late).await;
+        session.finish(written, Step::WriteNotes).await
     }
 
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError> {
@@ -445,13 +433,9 @@ impl<D: Database> Ledger for D {
         pipeline: &PipelineId,
         change: &QuestionChange,
     ) -> Result<bool, LedgerError> {
-        transact(
-            self,
-            Work::Resolve(pipeline),
-            Step::WriteQuestion,
-            async |sql| questions::write(sql, pipeline, change).await,
-        )
-        .await
+        let mut session = self.begin(Work::Resolve(pipeline)).await?;
+        let written = questions::write(session.conn(), pipeline, change).await;
+        session.finish(written, Step::WriteQuestion).await
     }
 
     fn earlier_ledgers(&self, pipeline: &PipelineId) -> Vec<String> {
@@ -478,10 +462,9 @@ impl<D: Database> Ledger for D {
         generation: Generation,
         owed_by: Generation,
     ) -> Result<(), LedgerError> {
-        transact(self, Work::Write(pipeline), Step::Discharge, async |sql| {
-            write::discharge(sql, pipeline, generation, owed_by).await
-        })
-        .await
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::discharge(session.conn(), pipeline, generation, owed_by).await;
+        session.finish(written, Step::Discharge).await
     }
 
     async fn step_down(
@@ -489,10 +472,9 @@ impl<D: Database> Ledger for D {
         pipeline: &PipelineId,
         generation: Generation,
     ) -> Result<(), LedgerError> {
-        transact(self, Work::Write(pipeline), Step::StepDown, async |sql| {
-            write::step_down(sql, pipeline, generation).await
-        })
-        .await
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::step_down(session.conn(), pipeline, generation).await;
+        session.finish(written, Step::StepDown).await
     }
 
     async fn resolve(
@@ -500,25 +482,12 @@ impl<D: Database> Ledger for D {
         pipeline: &PipelineId,
         resolution: &Resolution,
     ) -> Result<(), LedgerError> {
-        let mark = transact(self, Work::Resolve(pipeline), Step::Resolve, async |sql| {
-            write::resolve(sql, pipeline, resolution).await
-        })
-        .await?;
+        let mut session = self.begin(Work::Resolve(pipeline)).await?;
+        let written = write::resolve(session.conn(), pipeline, resolution).await;
+        let mark = session.finish(written, Step::Resolve).await?;
         self.note(pipeline, mark).await;
         Ok(())
     }
-}
-
-/// Runs `write` in a transaction. Commits it as `step` if that succeeds, and rolls back otherwise.
-pub(crate) async fn transact<D: Database, T>(
-    database: &D,
-    work: Work<'_>,
-    step: Step,
-    write: impl AsyncFnOnce(&mut D::Connection) -> Result<T, LedgerError>,
-) -> Result<T, LedgerError> {
-    let mut session = database.begin(work).await?;
-    let written = write(session.conn()).await;
-    session.finish(written, step).await
 }
 
 async fn ask_for_lease(

@@ -7,7 +7,7 @@ use weir_protocol::PipelineId;
 
 use super::{Entry, Queue, Queues, Taken};
 use crate::LedgerError;
-use crate::database::{Database, Work, transact};
+use crate::database::{Database, Work};
 use crate::letters::stored::close;
 use crate::sql::{Columns, Sql, Value, number};
 use crate::step::Step;
@@ -27,13 +27,9 @@ impl<D: Database> Queues for D {
     }
 
     async fn append(&self, queue: &Queue, entries: &[Entry]) -> Result<Vec<Taken>, LedgerError> {
-        transact(
-            self,
-            Work::Resolve(&queue.id),
-            Step::WriteNotes,
-            async |sql| append(sql, queue, entries).await,
-        )
-        .await
+        let mut session = self.begin(Work::Resolve(&queue.id)).await?;
+        let taken = append(session.conn(), queue, entries).await;
+        session.finish(taken, Step::WriteNotes).await
     }
 
     async fn add(&self, queue: &Queue, records: &[Vec<u8>]) -> Result<(), LedgerError> {
