@@ -96,9 +96,29 @@ impl Class {
             Self::NoDigit => u8x16_bitmask(reaches(v128_xor(vector, each(b'0')), 10)),
         })
     }
+
+    /// The same in the host, with the instructions that every processor of its kind has: SSE2 on
+    /// x86-64, and Neon on arm64. Wider vectors would not help, because most values are short.
+    #[cfg(feature = "vectors")]
+    #[inline(always)]
+    fn in_vector(self, bytes: &[u8; 16]) -> u32 {
+        use fearless_simd::prelude::*;
+        use fearless_simd::{Level, dispatch, u8x16};
+
+        dispatch!(Level::baseline(), simd => {
+            let vector = u8x16::from_slice(simd, bytes);
+            let bits = match self {
+                Self::Byte(wanted) => vector.simd_eq(wanted).to_bitmask(),
+                // The flipped bit moves the quote right behind the control characters.
+                Self::Escaped => ((vector ^ 2).simd_le(b' ') | vector.simd_eq(b'\\')).to_bitmask(),
+                Self::NoDigit => (vector ^ b'0').simd_le(9).to_bitmask() ^ 0xffff,
+            };
+            bits as u32
+        })
+    }
 }
 
-#[cfg(target_feature = "simd128")]
+#[cfg(any(target_feature = "simd128", feature = "vectors"))]
 #[inline(always)]
 fn first(bytes: &[u8], at: usize, class: Class) -> usize {
     match step(bytes, at, class) {
@@ -113,7 +133,7 @@ fn first(bytes: &[u8], at: usize, class: Class) -> usize {
 
 /// The bits of the next sixteen bytes. Near the end, it reads some earlier bytes too. `None` if
 /// there are too few.
-#[cfg(target_feature = "simd128")]
+#[cfg(any(target_feature = "simd128", feature = "vectors"))]
 #[inline(always)]
 fn step(bytes: &[u8], at: usize, class: Class) -> Option<u32> {
     let start = at.min(bytes.len().checked_sub(16)?);
@@ -123,7 +143,7 @@ fn step(bytes: &[u8], at: usize, class: Class) -> Option<u32> {
 }
 
 /// The closure gives each class its own code.
-#[cfg(target_feature = "simd128")]
+#[cfg(any(target_feature = "simd128", feature = "vectors"))]
 #[inline(never)]
 fn in_steps(bytes: &[u8], mut at: usize, class: impl Fn() -> Class) -> usize {
     loop {
@@ -136,7 +156,7 @@ fn in_steps(bytes: &[u8], mut at: usize, class: impl Fn() -> Class) -> usize {
     }
 }
 
-#[cfg(not(target_feature = "simd128"))]
+#[cfg(not(any(target_feature = "simd128", feature = "vectors")))]
 use first_in_words as first;
 
 #[inline(always)]
