@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 pub use weir_contract::migration::{Answers, Applied, Outcome, Request, TableColumns};
-use weir_formats::json;
+use weir_formats::json::{self, MemberEdit};
 
 use crate::{Batch, ColumnBuilder, Framing};
 
@@ -101,19 +101,20 @@ pub fn with_new_names<N: AsRef<NewNames>>(
 
 /// Appends one record as [`with_new_names`] writes it.
 pub fn record_with_new_names(record: &[u8], names: Option<&NewNames>, out: &mut Vec<u8>) {
-    let Some((names, members)) = names.and_then(|it| Some((it, json::members(record).ok()?)))
-    else {
-        out.extend_from_slice(record);
-        return;
+    let start = out.len();
+    let write = |names: &NewNames| {
+        json::write_open_object(record, out, |old| match names.get(old) {
+            None => MemberEdit::Keep,
+            Some(Some(new)) => MemberEdit::Rename(new),
+            Some(None) => MemberEdit::Remove,
+        })
     };
-    out.push(b'{');
-    for (old, written) in members {
-        if let Some(new) = names.get(&*old).map_or(Some(&*old), Option::as_deref) {
-            json::write_name(new, out);
-            out.extend_from_slice(written.as_bytes());
-        }
+    if let Some(Ok(())) = names.map(write) {
+        out.push(b'}');
+    } else {
+        out.truncate(start);
+        out.extend_from_slice(record);
     }
-    out.push(b'}');
 }
 
 /// The rows of Debezium's snapshots that a source has read from one topic. Times are those of the

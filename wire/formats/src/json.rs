@@ -129,6 +129,22 @@ pub fn check(record: &[u8], depth: Depth) -> Result<(), String> {
 /// comes with its value as written, which [`value`] decodes. A name that is not Unicode keeps its
 /// escapes.
 pub fn members(record: &[u8]) -> Result<impl Iterator<Item = (Cow<'_, str>, &str)>, String> {
+    let mut all = Vec::with_capacity(32);
+    let text = utf8(record)?;
+    let is_ordinary = quick::members(text, |name, written, _| {
+        let start = name.as_ptr().addr() - record.as_ptr().addr();
+        all.push((text.get(start..start + name.len())?.into(), written));
+        Some(())
+    });
+    if is_ordinary.is_none() {
+        all = any_members(record)?.collect();
+    }
+    Ok(all.into_iter())
+}
+
+/// Like [`members`], for the objects that the quick parser leaves: an empty one, one with an escape
+/// in a name, and invalid ones.
+fn any_members(record: &[u8]) -> Result<impl Iterator<Item = (Cow<'_, str>, &str)>, String> {
     let mut gap = 0;
     Ok(
         top_values(record, b"{", NO_OBJECT)?.map(move |(text, span)| {
@@ -532,6 +548,51 @@ pub fn write_compact(json: &[u8], out: &mut Vec<u8>) {
         out.extend_from_slice(json.get(at..end).unwrap_or_default());
         at = space(json, end);
     }
+}
+
+/// Checks that a record is one object, and appends it without its closing brace, and without white
+/// space around its members. `edit` says what becomes of the member with a name.
+pub fn write_open_object<'n>(
+    record: &[u8],
+    out: &mut Vec<u8>,
+    mut edit: impl FnMut(&str) -> MemberEdit<'n>,
+) -> Result<(), String> {
+    // The members that are already written in this way are copied together.
+    let mut unchanged = 0..0;
+    let copy = |range, out: &mut Vec<u8>| out.extend(record.get(range).unwrap_or_default());
+    let mut is_first = true;
+    out.push(b'{');
+    for (name, written) in members(record)? {
+        let new_name = match edit(&name) {
+            MemberEdit::Remove => continue,
+            MemberEdit::Keep => None,
+            MemberEdit::Rename(new_name) => Some(new_name),
+        };
+        let value = range_in(record, written);
+        // A name that is not Unicode still has its quotes, so its length proves nothing.
+        let follows_directly =
+            value.start - unchanged.end == name.len() + r#","":"#.len() && !name.starts_with('"');
+        if std::mem::take(&mut is_first) || new_name.is_some() || !follows_directly {
+            copy(unchanged, out);
+            write_name(new_name.unwrap_or(&name), out);
+            unchanged = value;
+        } else {
+            unchanged.end = value.end;
+        }
+    }
+    copy(unchanged, out);
+    Ok(())
+}
+
+/// What [`write_open_object`] does with a member.
+#[derive(Clone, Copy, Debug)]
+pub enum MemberEdit<'a> {
+    /// The member stays as it is.
+    Keep,
+    /// The member gets this name.
+    Rename(&'a str),
+    /// The member is left out.
+    Remove,
 }
 
 /// Appends `"name":` to an open object, after a comma if needed.

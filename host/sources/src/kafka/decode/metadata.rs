@@ -9,8 +9,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use data_encoding::BASE64;
 use serde::Serialize;
+use weir_formats::csv;
 use weir_formats::decode::changes::Envelope;
-use weir_formats::{csv, json};
+use weir_formats::json::{self, MemberEdit};
 use weir_kafka::Partition;
 use weir_kafka::batch::Record;
 
@@ -87,24 +88,22 @@ impl Fields {
             out.extend_from_slice(value);
             return Ok(());
         }
-        let members = json::members(value)
+        let edit = |name: &str| {
+            let Some(Field { clash, .. }) = fields().find(|field| field.name == name) else {
+                return MemberEdit::Keep;
+            };
+            let topic = &origin.partition.topic;
+            clash.call_once(|| {
+                let message = format!(
+                    "`metadata` would replace the field `{name}` of the records in topic {topic}; \
+                     to keep it, choose another name, such as `__{name}`"
+                );
+                traps.suspect(format!("replaced field {name}"), message);
+            });
+            MemberEdit::Remove
+        };
+        json::write_open_object(value, out, edit)
             .map_err(|why| format!("`metadata` cannot add fields to the value: {why}"))?;
-        out.push(b'{');
-        for (name, written) in members {
-            if let Some(Field { clash, .. }) = fields().find(|field| field.name == name) {
-                let topic = &origin.partition.topic;
-                clash.call_once(|| {
-                    let message = format!(
-                        "`metadata` would replace the field `{name}` of the records in topic \
-                         {topic}; to keep it, choose another name, such as `__{name}`"
-                    );
-                    traps.suspect(format!("replaced field {name}"), message);
-                });
-                continue;
-            }
-            json::write_name(&name, out);
-            out.extend_from_slice(written.as_bytes());
-        }
         for Field { name, part, .. } in fields() {
             json::write_name(name, out);
             match part.of(origin)? {

@@ -1,10 +1,11 @@
 //! Finds the source table of a change event, for a pipeline that routes by it.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use serde_json::json;
-use weir_formats::json;
+use weir_formats::{Value, json};
 use weir_records::source::SourceError;
 
 use super::halt::Halt;
@@ -34,12 +35,15 @@ impl SourceTable {
     pub(crate) fn of(source: &[u8]) -> Self {
         let mut table = Self::default();
         for (name, written) in json::members(source).into_iter().flatten() {
-            let text = || json::unescape(written.as_bytes()).unwrap_or_default();
+            let text = || match json::value(written) {
+                Some(Value::Text(text)) => text,
+                _ => Cow::default(),
+            };
             match &*name {
-                "table" | "collection" => table.name = text(),
+                "table" | "collection" => table.name = text().into_owned(),
                 "db" => table.database.insert_str(0, &text()),
                 "ts_ms" => table.time = written.parse().ok(),
-                "schema" if written != "null" => table.database += &format!(".{}", text()),
+                "schema" if written != "null" => table.database.extend([".", &text()]),
                 _ => {}
             }
         }
