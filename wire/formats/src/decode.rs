@@ -162,7 +162,7 @@ impl<'a> Datum<'a> {
         out: &mut Vec<u8>,
     ) -> Result<[Range<usize>; N], String> {
         let mut places = [const { 0..0 }; N];
-        let found = |name: &str, place| {
+        let mut found = |name: &str, place| {
             if let Some(slot) = slot_of(name, &names, &mut places) {
                 *slot = place;
             }
@@ -177,6 +177,10 @@ impl<'a> Datum<'a> {
                 return schema.write_fields(bytes, out, found).map(|()| places);
             }
         };
+        if kind.write_fields_in_order(text, out, &mut found).is_some() {
+            return Ok(places);
+        }
+        places.fill(0..0);
         for (name, written) in json::members(text)? {
             let Some(slot) = slot_of(&name, &names, &mut places) else {
                 continue;

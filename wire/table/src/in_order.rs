@@ -9,20 +9,8 @@ use super::{Dialect, Mapping, Value, Written, value_of};
 /// They come from the columns and not from an earlier record, so a record takes the same path in
 /// any batch.
 pub(super) fn layouts<T>(columns: &[Written<T>]) -> [Layout; 2] {
-    [",", ", "].map(|comma| {
-        let mut layout = Layout::default();
-        let mut text = Vec::new();
-        let mut values = Vec::new();
-        for column in columns {
-            text.extend_from_slice(if text.is_empty() { "{" } else { comma }.as_bytes());
-            json::write_text(&column.field, &mut text);
-            text.extend_from_slice(b":0");
-            values.push((text.len() - 1..text.len(), ()));
-        }
-        text.push(b'}');
-        layout.learn(&text, values);
-        layout
-    })
+    let names = || columns.iter().map(|column| (column.field.as_str(), ()));
+    [",", ", "].map(|comma| Layout::of_names(names(), comma))
 }
 
 /// Appends the record's values if it matches one of the mapping's layouts. Otherwise this appends

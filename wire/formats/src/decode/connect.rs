@@ -2,17 +2,20 @@
 //! only tells which values need another spelling. All others are copied as they are written.
 
 mod columns;
+mod in_order;
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use data_encoding::BASE64;
 use serde_json::Value as Json;
 
 use super::temporal::Temporal;
 use super::{Bytes, Datum, MAX_OUTPUT_BYTES, TOO_LARGE, checked_json, parse_schema, scalar};
-use crate::{Value, json};
+use crate::Value;
+use crate::json::{self, Layout};
 
 /// The most bytes of schemas that a reader keeps. A topic may mix the schemas of all tables of a
 /// database. A full cache is cleared.
@@ -56,10 +59,13 @@ enum Kind {
     Array(Box<Type>),
     /// The types of keys and values.
     Map(Box<Type>, Box<Type>),
-    /// Without its plain scalars. `is_plain`: no field needs another spelling.
     Struct {
-        fields: BTreeMap<String, Type>,
+        /// The fields that have a list or need another spelling, also in a struct inside them.
+        fields: BTreeMap<String, Arc<Type>>,
+        /// Whether no field needs another spelling.
         is_plain: bool,
+        /// All fields in the order of the schema.
+        layout: Layout<in_order::Field>,
     },
 }
 
@@ -190,6 +196,7 @@ impl Type {
 
     fn fields(schema: &Json, bytes: Bytes) -> Result<Kind, String> {
         let mut fields = BTreeMap::new();
+        let mut all = Vec::new();
         for field in schema
             .get("fields")
             .and_then(Json::as_array)
@@ -199,16 +206,23 @@ impl Type {
                 .get("field")
                 .and_then(Json::as_str)
                 .ok_or("a field has no name")?;
-            let kind = Self::parse(field, bytes)?;
-            fields.extend((!matches!(kind.0, Kind::Plain)).then(|| (name.to_owned(), kind)));
+            let kind = Arc::new(Self::parse(field, bytes)?);
+            let is_trivial = match &kind.0 {
+                Kind::Struct { fields, .. } => fields.is_empty(),
+                other => matches!(other, Kind::Plain),
+            };
+            fields.extend((!is_trivial).then(|| (name.to_owned(), kind.clone())));
+            all.push((name, kind));
         }
-        Ok(if fields.is_empty() {
-            Kind::Plain
-        } else {
-            Kind::Struct {
-                is_plain: fields.values().all(Self::is_plain),
-                fields,
-            }
+        // If a schema repeats a name, each field of that name has the type in `fields`.
+        let all = all.into_iter().map(|(name, own)| {
+            let kind = fields.get(name).cloned().unwrap_or(own);
+            (name, in_order::Field::new(name, kind))
+        });
+        Ok(Kind::Struct {
+            layout: Layout::of_names(all, ","),
+            is_plain: fields.values().all(|field| field.is_plain()),
+            fields,
         })
     }
 
@@ -233,7 +247,7 @@ impl Type {
     pub(super) fn field(&self, name: &str) -> &Self {
         static PLAIN: Type = Type::PLAIN;
         if let Kind::Struct { fields, .. } = &self.0 {
-            fields.get(name).unwrap_or(&PLAIN)
+            fields.get(name).map_or(&PLAIN, Arc::as_ref)
         } else {
             &PLAIN
         }
@@ -241,7 +255,10 @@ impl Type {
 
     /// Appends bytes that should be JSON.
     pub(super) fn write_checked(&self, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        self.write(checked_json(bytes)?, out)
+        match self.write_in_order(bytes, out) {
+            Some(()) => Ok(()),
+            None => self.write(checked_json(bytes)?, out),
+        }
     }
 
     /// Appends valid JSON. Unlike Kafka Connect, it does not replace `null` with a default.
@@ -333,7 +350,16 @@ fn write_pair(pair: &str, types: [&Type; 2], out: &mut Vec<u8>) -> Result<(), St
 }
 
 fn write_decimal(written: &str, scale: i64, out: &mut Vec<u8>) -> Result<(), String> {
-    Ok(scalar::write_decimal(&bytes(written)?, scale, out)?)
+    // Most decimals fit into this buffer, which saves an allocation.
+    let mut buffer = [0; 18];
+    let text = string(written)?;
+    let length = BASE64.decode_len(text.len()).map_err(|_| misfit())?;
+    let Some(short) = buffer.get_mut(..length) else {
+        return Ok(scalar::write_decimal(&bytes(written)?, scale, out)?);
+    };
+    let length = BASE64.decode_mut(text.as_bytes(), short);
+    let unscaled = short.split_at(length.map_err(|_| misfit())?).0;
+    Ok(scalar::write_decimal(unscaled, scale, out)?)
 }
 
 fn bytes(written: &str) -> Result<Vec<u8>, String> {

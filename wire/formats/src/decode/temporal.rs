@@ -3,6 +3,7 @@
 
 use chrono::{Datelike as _, NaiveDate};
 
+use crate::short::append;
 use crate::types::{Clock, Type};
 
 const DAY_SECONDS: i64 = 86_400;
@@ -111,7 +112,9 @@ impl Temporal {
             }
             Self::Duration(unit) => {
                 out.extend_from_slice(if count < 0 { b"PT-" } else { b"PT" });
-                seconds(count.unsigned_abs(), unit, 1, out);
+                padded(count.unsigned_abs() / unit.per_second(), 1, out);
+                out.push(b'.');
+                padded(count.unsigned_abs() % unit.per_second(), unit as usize, out);
                 out.push(b'S');
             }
         }
@@ -122,6 +125,16 @@ impl Temporal {
 impl Unit {
     fn per_second(self) -> u64 {
         10_u64.pow(self as u32)
+    }
+
+    /// The whole seconds of a count, and the rest. Dividing by a constant is several times as fast.
+    fn split(self, count: i64) -> (i64, u64) {
+        let by = |size: i64| (count.div_euclid(size), count.rem_euclid(size) as u64);
+        match self {
+            Self::Milli => by(1_000),
+            Self::Micro => by(1_000_000),
+            Self::Nano => by(1_000_000_000),
+        }
     }
 }
 
@@ -153,37 +166,44 @@ fn date(days: i64, out: &mut Vec<u8>) {
         out.push(if year < 0 { b'-' } else { b'+' });
     }
     padded(year.unsigned_abs(), 4, out);
-    for part in [in_cycle.month(), in_cycle.day()] {
-        out.extend_from_slice(&[b'-', b'0' + (part / 10) as u8, b'0' + (part % 10) as u8]);
-    }
+    let [month, day] = [in_cycle.month(), in_cycle.day()].map(|it| two_digits(it.into()));
+    out.extend([b'-', month[0], month[1], b'-', day[0], day[1]]);
 }
 
 fn timestamp(count: i64, unit: Unit, out: &mut Vec<u8>) {
-    let per_day = DAY_SECONDS * unit.per_second().cast_signed();
-    date(count.div_euclid(per_day), out);
+    let (seconds, fraction) = unit.split(count);
+    date(seconds.div_euclid(DAY_SECONDS), out);
     out.push(b'T');
-    clock(count.rem_euclid(per_day).unsigned_abs(), unit, out);
+    let of_day = seconds.rem_euclid(DAY_SECONDS).unsigned_abs();
+    write_clock(of_day, fraction, unit, out);
 }
 
 fn clock(count: u64, unit: Unit, out: &mut Vec<u8>) {
-    let per_minute = 60 * unit.per_second();
-    for part in [count / per_minute / 60, count / per_minute % 60] {
-        padded(part, 2, out);
-        out.push(b':');
-    }
-    seconds(count % per_minute, unit, 2, out);
+    let per_second = unit.per_second();
+    write_clock(count / per_second, count % per_second, unit, out);
 }
 
-fn seconds(count: u64, unit: Unit, width: usize, out: &mut Vec<u8>) {
-    padded(count / unit.per_second(), width, out);
-    out.push(b'.');
-    padded(count % unit.per_second(), unit as usize, out);
+fn write_clock(seconds: u64, fraction: u64, unit: Unit, out: &mut Vec<u8>) {
+    padded(seconds / 3600, 2, out);
+    let [minute, second] = [seconds / 60 % 60, seconds % 60].map(two_digits);
+    out.extend([b':', minute[0], minute[1], b':', second[0], second[1], b'.']);
+    padded(fraction, unit as usize, out);
 }
 
-#[inline]
+fn two_digits(number: u64) -> [u8; 2] {
+    [b'0' + (number / 10) as u8, b'0' + (number % 10) as u8]
+}
+
+/// Appends a number with at least `width` digits, which is at most 9.
+#[inline(always)]
 fn padded(number: u64, width: usize, out: &mut Vec<u8>) {
     let mut buffer = itoa::Buffer::new();
-    let digits = buffer.format(number);
-    (digits.len()..width).for_each(|_| out.push(b'0'));
-    out.extend_from_slice(digits.as_bytes());
+    // Behind a leading 1, a short number has exactly `width` digits.
+    let one = 10_u64.pow(width as u32);
+    let (number, skipped) = if number < one {
+        (number + one, 1)
+    } else {
+        (number, 0)
+    };
+    append(out, buffer.format(number).as_bytes().split_at(skipped).1);
 }

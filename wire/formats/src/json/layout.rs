@@ -44,6 +44,24 @@ impl Layout {
 }
 
 impl<T> Layout<T> {
+    /// The layout of an object with these names in this order. `comma` stands between its members.
+    pub fn of_names<'a>(names: impl IntoIterator<Item = (&'a str, T)>, comma: &str) -> Self {
+        let mut text = vec![b'{'];
+        let mut values = Vec::new();
+        for (name, note) in names {
+            if !values.is_empty() {
+                text.extend_from_slice(comma.as_bytes());
+            }
+            super::write_text(name, &mut text);
+            text.extend_from_slice(b":0");
+            values.push((text.len() - 1..text.len(), note));
+        }
+        text.push(b'}');
+        let mut layout = Self::default();
+        layout.learn(&text, values);
+        layout
+    }
+
     /// Takes the layout of a valid object, whose values lie at these places.
     pub fn learn(&mut self, record: &[u8], values: impl IntoIterator<Item = (Range<usize>, T)>) {
         self.0.clear();

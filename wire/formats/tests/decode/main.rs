@@ -6,6 +6,7 @@ mod choices;
 mod columns;
 mod damaged;
 mod events;
+mod in_order;
 mod java;
 mod protobuf;
 mod recorded;
