@@ -2,6 +2,7 @@
 //! words the errors.
 
 use super::{Depth, Scanner, number, plain_text, space, string, word};
+use crate::search;
 use crate::short::append;
 
 /// Checks the value that begins at `at`, except for its UTF-8, and gives its end. It also says
@@ -16,6 +17,40 @@ pub fn value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
         _ => return other_value(bytes, at),
     };
     Some((end, !is_unusual))
+}
+
+/// The size of a number without an exponent.
+#[derive(Clone, Copy, Debug)]
+pub struct Digits {
+    /// The number of digits before the point.
+    pub whole: usize,
+    /// The number of digits after the point.
+    pub decimals: usize,
+    /// The offset after the last digit.
+    pub end: usize,
+}
+
+/// Checks and counts the digits of the number that begins at `at`. `None` if it has an exponent.
+#[inline(always)]
+pub fn digits(bytes: &[u8], at: usize) -> Option<Digits> {
+    let start = at + usize::from(bytes.get(at) == Some(&b'-'));
+    let point = search::digits(bytes, start);
+    let whole = point - start;
+    if whole != 1 && (whole == 0 || bytes.get(start) == Some(&b'0')) {
+        return None;
+    }
+    let (decimals, end) = if bytes.get(point) == Some(&b'.') {
+        let end = super::digits(bytes, point + 1).ok()?;
+        (end - point - 1, end)
+    } else {
+        (0, point)
+    };
+    let has_exponent = matches!(bytes.get(end), Some(b'e' | b'E'));
+    (!has_exponent).then_some(Digits {
+        whole,
+        decimals,
+        end,
+    })
 }
 
 /// Whether the bytes are one valid value, except for its UTF-8. White space may surround it.

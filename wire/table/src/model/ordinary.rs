@@ -2,6 +2,8 @@
 //! fields as an earlier one, and only *ordinary* values: those that fit their columns as they are
 //! written. Any other record takes the sink's general path, which also words the errors.
 
+use std::ops::RangeInclusive;
+
 use weir_formats::json::{self, Layout, quick};
 use weir_formats::plain;
 use weir_formats::time::{iso_days, iso_micros};
@@ -15,6 +17,8 @@ use weir_contract::schema::Clock;
 pub struct OrdinaryValues {
     form: Form,
     has_null: bool,
+    /// Whether a number may also be written as text.
+    has_numerals: bool,
 }
 
 /// How an ordinary value other than null is written.
@@ -28,6 +32,8 @@ enum Form {
         scale: usize,
         min: i64,
         max: i64,
+        /// Each number with at most this many digits before its point lies within the limits.
+        safe_digits: usize,
     },
     Double,
     Text {
@@ -47,11 +53,13 @@ impl OrdinaryValues {
     pub const ALL: Self = Self {
         form: Form::Anything,
         has_null: true,
+        has_numerals: true,
     };
     /// No value, for a field that always needs the general path.
     pub const NONE: Self = Self {
         form: Form::Nothing,
         has_null: false,
+        has_numerals: false,
     };
 
     /// The ordinary values of a column. They include null.
@@ -59,6 +67,17 @@ impl OrdinaryValues {
         Self {
             form: domain.scalar().and_then(Form::of).unwrap_or(Form::Nothing),
             has_null: true,
+            has_numerals: false,
+        }
+    }
+
+    /// The same values, and each of the numbers as text, as in a CSV field or in a decimal from
+    /// Debezium. These are ordinary only without the option `decimal_mark`.
+    #[must_use]
+    pub fn with_numerals(self) -> Self {
+        Self {
+            has_numerals: true,
+            ..self
         }
     }
 
@@ -91,47 +110,101 @@ impl OrdinaryValues {
         Self {
             form,
             has_null: self.has_null && other.has_null,
+            has_numerals: self.has_numerals && other.has_numerals,
         }
     }
 
-    /// `written` is a valid JSON value, and `is_plain` has the meaning of [`quick::value`].
+    /// The end of the JSON value that begins at `start`, if it is valid and ordinary. The caller
+    /// checks its UTF-8.
     #[inline(always)]
-    fn contains(&self, written: &[u8], is_plain: bool) -> bool {
-        match (self.form, written) {
-            (_, [b'n', ..]) => self.has_null,
-            (Form::Anything, _)
-            | (Form::Boolean, [b't' | b'f', ..])
-            | (Form::Document, [b'{' | b'[', ..]) => true,
-            (Form::Double, [b'-' | b'0'..=b'9', ..]) => is_plain,
-            (Form::Exact { scale, min, max }, [b'-' | b'0'..=b'9', ..]) => {
-                plain::units(written, scale).is_some_and(|units| (min..=max).contains(&units))
+    pub fn end_of(&self, json: &[u8], start: usize) -> Option<usize> {
+        let is_numeric = matches!(self.form, Form::Exact { .. } | Form::Double);
+        let (end, is_ordinary) = match *json.get(start)? {
+            b'n' => (quick::value(json, start)?.0, self.has_null),
+            b'"' if is_numeric => {
+                let end = self.end_of_number(json, start + 1)?;
+                (end + 1, self.has_numerals && json.get(end) == Some(&b'"'))
             }
-            // The escape `\u` can be half of a surrogate pair.
-            (Form::Text { max_bytes }, [b'"', text @ .., b'"']) => {
-                text.len() <= max_bytes && (is_plain || !has_unicode_escape(text))
+            _ if is_numeric => (self.end_of_number(json, start)?, true),
+            b'"' => {
+                let (end, is_plain) = quick::value(json, start)?;
+                let text = json.get(start + 1..end - 1)?;
+                // The escape `\u` can be half of a surrogate pair.
+                let is_unicode = is_plain || !has_unicode_escape(text);
+                let is_unchecked = self.form == Form::Anything;
+                (end, is_unchecked || is_unicode && self.has_string(text))
             }
-            (Form::Date, [b'"', text @ .., b'"']) => iso_days(text).is_some(),
-            (
-                Form::Timestamp {
-                    step_micros,
-                    may_have_zone,
-                },
-                [b'"', text @ .., b'"'],
-            ) => iso_micros(text).is_some_and(|(micros, zone)| {
-                micros % step_micros == 0 && (may_have_zone || zone.is_none())
+            first => {
+                let is_ordinary = matches!(
+                    (self.form, first),
+                    (Form::Anything, _)
+                        | (Form::Boolean, b't' | b'f')
+                        | (Form::Document, b'{' | b'[')
+                );
+                (is_ordinary.then(|| quick::value(json, start))??.0, true)
+            }
+        };
+        is_ordinary.then_some(end)
+    }
+
+    /// Whether the text of a CSV field or of a JSON string is ordinary. The caller checks its UTF-8.
+    #[inline]
+    pub fn has_text(&self, text: &[u8]) -> bool {
+        self.has_string(text)
+            || self.has_numerals && self.end_of_number(text, 0) == Some(text.len())
+    }
+
+    #[inline(always)]
+    fn has_string(&self, text: &[u8]) -> bool {
+        match self.form {
+            Form::Text { max_bytes } => text.len() <= max_bytes,
+            Form::Date => iso_days(text).is_some(),
+            Form::Timestamp {
+                step_micros,
+                may_have_zone,
+            } => iso_micros(text).is_some_and(|(micros, zone)| {
+                (step_micros == 1 || micros % step_micros == 0) && (may_have_zone || zone.is_none())
             }),
             _ => false,
         }
     }
+
+    #[inline(always)]
+    fn end_of_number(&self, json: &[u8], start: usize) -> Option<usize> {
+        let digits = quick::digits(json, start)?;
+        let is_ordinary = match self.form {
+            Form::Double => digits.end - start <= plain::DOUBLE_DIGITS,
+            Form::Exact {
+                scale, safe_digits, ..
+            } if digits.whole <= safe_digits => digits.decimals <= scale,
+            Form::Exact {
+                scale, min, max, ..
+            } => is_within(json.get(start..digits.end)?, scale, min..=max),
+            _ => false,
+        };
+        is_ordinary.then_some(digits.end)
+    }
+}
+
+/// Whether a number needs no rounding, and lies within limits in units of its last decimal place.
+#[inline(never)]
+fn is_within(number: &[u8], scale: usize, limits: RangeInclusive<i64>) -> bool {
+    plain::units(number, scale).is_some_and(|units| limits.contains(&units))
 }
 
 impl Form {
     fn of(scalar: Scalar) -> Option<Self> {
         let within_i64 = |limit: i128| limit.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
-        let exact = |scale, min, max| Self::Exact {
-            scale,
-            min: within_i64(min),
-            max: within_i64(max),
+        let exact = |scale, min: i128, max: i128| {
+            let (min, max) = (within_i64(min), within_i64(max));
+            // An unsigned column has no safe size, because a number's digits do not tell its sign.
+            let safe = max.min(min.saturating_neg()).saturating_add(1).ilog10() as usize;
+            Self::Exact {
+                scale,
+                min,
+                max,
+                safe_digits: safe.saturating_sub(scale),
+            }
         };
         Some(match scalar {
             Scalar::Boolean => Self::Boolean,
@@ -163,11 +236,14 @@ impl Form {
             (Self::Anything, _) => true,
             (Self::Text { max_bytes }, Self::Text { max_bytes: other }) => max_bytes >= other,
             (
-                Self::Exact { scale, min, max },
+                Self::Exact {
+                    scale, min, max, ..
+                },
                 Self::Exact {
                     scale: other_scale,
                     min: other_min,
                     max: other_max,
+                    ..
                 },
             ) => scale == other_scale && min <= other_min && max >= other_max,
             (
@@ -202,11 +278,9 @@ impl OrdinaryRecords {
     /// Whether `record` is one of them. It is then a valid JSON object.
     #[inline]
     pub fn contains(&self, record: &[u8]) -> bool {
-        let end = self.layout.walk(record, 0, |start, values| {
-            let (end, is_plain) = quick::value(record, start)?;
-            let is_ordinary = values.contains(record.get(start..end)?, is_plain);
-            is_ordinary.then_some(end)
-        });
+        let end = self
+            .layout
+            .walk(record, 0, |start, values| values.end_of(record, start));
         end == Some(record.len()) && json::utf8(record).is_ok()
     }
 

@@ -4,18 +4,16 @@
 //! With the option `deleted`, each line has Doris's delete sign. A delete keeps only its key and its
 //! version. Doris validates it like any row, so its NOT NULL columns get the zero of their type.
 
-use std::collections::BTreeSet;
-
 use weir_sdk::formats::time::TimeZone;
 use weir_sdk::formats::{json, short};
 use weir_sdk::schema::{Schema, Type};
-use weir_sdk::{Batch, Error, context};
+use weir_sdk::{Batch, Error, Framing, context};
 use weir_table::changes::Deletes;
-use weir_table::model::{OrdinaryRecords, OrdinaryValues};
 use weir_table::zone::{self, TableZone};
 use weir_table::{Converter, Dialect, Mapping, Reason, Value};
 
 use crate::config::checked::DorisConfig;
+use crate::encode::known_fields::KnownFields;
 use crate::encode::mapping::{FieldFacts, LoadColumn};
 use crate::encode::rows::{EncodedRows, push_line};
 use crate::encode::scalar::{Strictness, ValueWriter};
@@ -25,7 +23,7 @@ use crate::table::definition::{DELETE_SIGN, DorisTable};
 
 /// Converts JSON or CSV records into JSON lines for one definition of the table.
 pub(crate) struct JsonRowEncoder {
-    config: DorisConfig,
+    pub(super) config: DorisConfig,
     /// The load's time zone, if it is a named zone, whose offset can change over the year.
     zone: Option<TimeZone>,
     /// The load's time zone of any kind, if the sink knows it.
@@ -71,19 +69,30 @@ impl JsonRowEncoder {
         let mut converter = Converter::new(dialect, mapping).with_schema(schema);
         let mut bytes = Vec::with_capacity(batch.bytes.len() + batch.bytes.len() / 4);
         let mut rejections = Vec::new();
-        let mut ordinary = OrdinaryRecords::default();
+        let mut known = KnownFields::new(self, mapping);
+        // A record that begins and ends in ASCII is valid UTF-8 if all records together are.
+        let is_utf8 = json::utf8(batch.bytes).is_ok();
+        let has_line_feeds =
+            batch.framing == Framing::Bare && short::find(batch.bytes, b'\n').is_some();
         for (index, record) in batch.values()? {
+            let start = bytes.len();
             if let Some(record) = record
-                && ordinary.contains(record)
-                && short::find(record, b'\n').is_none()
+                && (is_utf8 || json::utf8(record).is_ok())
+                && known.append(record, &mut bytes)
             {
-                bytes.extend_from_slice(record);
-                bytes.push(b'\n');
+                if has_line_feeds {
+                    let line = bytes.split_off(start);
+                    push_line(&mut bytes, &line);
+                } else {
+                    bytes.push(b'\n');
+                }
                 continue;
             }
             bytes.push(b'{');
             let Err(reason) = converter.append(record, &mut bytes) else {
-                self.learn(mapping, record.unwrap_or_default(), &mut ordinary);
+                if let Some(record) = record.filter(|_| !mapping.is_csv()) {
+                    known.learn(record, bytes.split_at(start).1);
+                }
                 continue;
             };
             bytes.pop();
@@ -99,28 +108,24 @@ impl JsonRowEncoder {
         })
     }
 
-    /// Tells `ordinary` which records with the fields of this accepted one can be sent unchanged.
-    /// CSV rows and change events always need to be written again.
-    fn learn(&self, mapping: &Mapping<LoadColumn>, record: &[u8], ordinary: &mut OrdinaryRecords) {
-        if mapping.is_csv() || self.config.takes_changes() {
-            return;
+    /// Checks a value that is not null, and appends it as JSON.
+    pub(super) fn write_value(
+        &self,
+        to: &LoadColumn,
+        value: Value<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Reason> {
+        if let Value::Cell(text) | Value::Text(text) | Value::PlainText(text) = value
+            && to.ordinary.get().has_text(text)
+            && let Ok(text) = json::utf8(text)
+        {
+            json::write_text(text, out);
+            return Ok(());
         }
-        let mut seen = BTreeSet::new();
-        let mut values_of = |name: &str| {
-            let to = &mapping
-                .column_of(name)
-                .filter(|to| seen.insert(&to.column))?
-                .kind;
-            let values = self.value_writer(to).ordinary_values(&to.definition.kind);
-            Some(if to.definition.is_nullable == Some(false) {
-                values.without_null()
-            } else {
-                values
-            })
-        };
-        ordinary.learn(record, |name| {
-            values_of(name).unwrap_or(OrdinaryValues::NONE)
-        });
+        let mut writer = self.value_writer(to);
+        // A CSV field has the document's text.
+        writer.is_json &= !matches!(value, Value::Cell(_));
+        writer.write(&to.name, &to.definition.kind, &value.parsed()?, out)
     }
 
     /// Whether an invalid record is sent unchanged, so that Doris drops it under
@@ -224,10 +229,7 @@ impl Dialect for JsonLine<'_> {
             }
             value => {
                 json::write_name(&to.name, out);
-                let mut writer = self.encoder.value_writer(to);
-                // A CSV field has the document's text.
-                writer.is_json &= !matches!(value, Value::Cell(_));
-                writer.write(&to.name, &column.kind, &value.parsed()?, out)
+                self.encoder.write_value(to, value, out)
             }
         }
     }
@@ -237,6 +239,14 @@ impl Dialect for JsonLine<'_> {
             has_type: kind.is_some(),
             is_local: kind.is_some_and(zone::is_local),
             is_json: kind == Some(&Type::Json),
+        });
+        let column = &to.definition;
+        let values = self.encoder.value_writer(to).ordinary_values(&column.kind);
+        let needs_value = to.finds_row || column.is_nullable == Some(false);
+        to.ordinary.set(if needs_value {
+            values.without_null()
+        } else {
+            values
         });
     }
 

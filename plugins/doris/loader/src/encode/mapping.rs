@@ -6,6 +6,7 @@ use std::cell::Cell;
 use weir_sdk::error::refused;
 use weir_sdk::schema::table::has_first_rules;
 use weir_sdk::{Error, Input};
+use weir_table::model::OrdinaryValues;
 use weir_table::{Column, Fill, Mapping};
 
 use crate::config::checked::DorisConfig;
@@ -26,6 +27,8 @@ pub(crate) struct LoadColumn {
     pub(super) finds_row: bool,
     /// What the type of the column's field says, in the current batch.
     pub(super) field: Cell<FieldFacts>,
+    /// The values that Doris gets as they are written, in the current batch.
+    pub(super) ordinary: Cell<OrdinaryValues>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -126,6 +129,7 @@ fn load_columns(table: &DorisTable, config: &DorisConfig) -> Vec<LoadColumn> {
                 .unwrap_or_default(),
             finds_row: false,
             field: Cell::default(),
+            ordinary: Cell::new(OrdinaryValues::NONE),
         });
     }
     columns

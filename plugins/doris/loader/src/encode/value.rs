@@ -34,13 +34,17 @@ impl ValueWriter<'_> {
 
     /// JSON values that [`ValueWriter::write`] accepts, and whose meaning it leaves to Doris.
     pub(crate) fn ordinary_values(&self, kind: &DorisType) -> OrdinaryValues {
+        let only_null = OrdinaryValues::of(&Scalar::Other.into());
         let TypeShape::Single(scalar) = kind.shape else {
-            return OrdinaryValues::NONE;
+            return only_null;
         };
-        let values = OrdinaryValues::of(&scalar.into());
+        let mut values = OrdinaryValues::of(&scalar.into());
+        if self.spelling.decimal_mark.is_none() {
+            values = values.with_numerals();
+        }
         let lacks_zone = self.times.table_zone.known().is_none();
         if lacks_zone && kind.base() == "TIMESTAMPTZ" {
-            OrdinaryValues::NONE
+            only_null
         } else if lacks_zone || self.times.is_local || self.times.zone.is_some() {
             values.without_zones()
         } else {

@@ -6,6 +6,7 @@ use weir_sdk::{Format, Input, testing};
 use weir_table::zone::ZoneOption;
 
 use super::*;
+use crate::table::definition::{KeyModel, SequenceColumn};
 use crate::table::tests::table;
 
 /// JSON values at the limits of each type, and some that are invalid.
@@ -29,6 +30,29 @@ fn encode(
     (0..batch.count).map(outcome).collect()
 }
 
+fn meaning(line: Result<String, String>) -> Result<Result<Value, String>, String> {
+    line.map(|line| line.parse::<Value>().map_err(|_| line.replace(' ', "")))
+}
+
+/// An encoder for JSON records into a table, with further keys in its config.
+fn encoder_for(table: &DorisTable, keys: Value) -> (JsonRowEncoder, Mapping<LoadColumn>) {
+    let mut config =
+        json!({ "fe": ["http://fe:8030"], "database": "shop", "table": "t", "user": "root" });
+    let all = config.as_object_mut().unwrap();
+    all.extend(keys.as_object().unwrap().clone());
+    let config = DorisConfig::parse(&config.to_string()).unwrap();
+    let zone = LoadZone {
+        of_table: ZoneOption::Server.at_server(Some("Asia/Shanghai")),
+        header: Some("Asia/Shanghai".to_owned()),
+    };
+    let input = Input {
+        format: Format::Json,
+        columns: Vec::new(),
+    };
+    let mapping = crate::encode::mapping::mapping(table, &config, &input).unwrap();
+    (JsonRowEncoder::new(table, &config, &zone, false), mapping)
+}
+
 /// A record alone is always checked and written again, and a later one of a batch may be copied.
 #[test]
 fn a_record_gives_the_same_row_alone_and_in_a_batch() {
@@ -36,9 +60,6 @@ fn a_record_gives_the_same_row_alone_and_in_a_batch() {
     let config =
         json!({ "fe": ["http://fe:8030"], "database": "shop", "table": "t", "user": "root" });
     let config = DorisConfig::parse(&config.to_string()).unwrap();
-    let meaning = |line: Result<String, String>| {
-        line.map(|line| line.parse::<Value>().map_err(|_| line.replace(' ', "")))
-    };
     let mut copied = 0;
     for (zone, kind) in [
         (None, "timestamp"),
@@ -73,4 +94,81 @@ fn a_record_gives_the_same_row_alone_and_in_a_batch() {
         }
     }
     assert!(copied > 500, "{copied}");
+}
+
+/// The table of all types has the key `id`. Each value of each column follows a valid insert, from
+/// which the quick way takes its fields.
+#[test]
+fn a_change_gives_the_same_row_alone_and_in_a_batch() {
+    let all = table("all_types");
+    let mut copied = 0;
+    for column in all.columns.iter().skip(1) {
+        let mut key = all.columns[0].clone();
+        key.is_key = Some(true);
+        let table = DorisTable {
+            columns: vec![key, column.clone()],
+            model: KeyModel::Unique,
+            sequence: SequenceColumn::None,
+            ..all.clone()
+        };
+        let (id, name) = (&table.columns[0].name, &column.name);
+        for mark in [json!(null), json!("comma")] {
+            let keys = json!({ "deleted": "gone", "decimal_mark": mark });
+            let encoder = encoder_for(&table, keys);
+            let record =
+                |value: &str, gone: &str| format!(r#"{{"{name}":{value},"gone":{gone},"{id}":1}}"#);
+            let marks = ["false", "true", "0", "null"];
+            let records = VALUES
+                .lines()
+                .flat_map(|it| marks.map(|gone| record(it, gone)));
+            let records = Vec::from_iter(records);
+            let schema = Schema::default();
+            for (record, line) in records.iter().zip(encode(&encoder, &schema, &records)) {
+                copied += usize::from(
+                    line.as_ref()
+                        .is_ok_and(|it| it.ends_with(":1}") && it.contains("SIGN__\":0")),
+                );
+                let alone = encode(&encoder, &schema, std::slice::from_ref(record)).remove(0);
+                assert_eq!(meaning(line), meaning(alone), "{record}");
+            }
+        }
+    }
+    assert!(copied > 300, "{copied}");
+}
+
+#[test]
+fn text_takes_the_shortcut_only_if_the_checks_would_leave_it_unchanged() {
+    let table = table("all_types");
+    let (encoder, mapping) = &encoder_for(&table, json!({}));
+    let dialect = JsonLine {
+        encoder,
+        removes_rows: false,
+    };
+    for to in mapping.written.iter().map(|it| &it.kind) {
+        for text in VALUES.lines().map(|it| it.trim_matches('"')) {
+            let write = || {
+                let mut out = Vec::new();
+                let cell = weir_table::Value::Cell(text.as_bytes());
+                encoder.write_value(to, cell, &mut out).map(|()| out).ok()
+            };
+            to.ordinary.set(weir_table::model::OrdinaryValues::NONE);
+            let checked = write();
+            dialect.set_field_type(to, None);
+            assert_eq!(write(), checked, "{text} in {}", to.name);
+        }
+    }
+}
+
+#[test]
+fn each_record_of_a_batch_gets_null_for_a_missing_field_with_set_null() {
+    let all = table("all_types");
+    let table = DorisTable {
+        columns: all.columns[..4].to_vec(),
+        ..all
+    };
+    let encoder = encoder_for(&table, json!({ "missing_fields": "set_null" }));
+    let records = vec![format!(r#"{{"{}":1}}"#, table.columns[0].name); 3];
+    for line in encode(&encoder, &Schema::default(), &records) {
+        assert_eq!(line.unwrap().matches(":null").count(), 3);
+    }
 }
