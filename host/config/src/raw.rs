@@ -166,7 +166,7 @@ pub(crate) struct Pipeline {
     tests: Vec<Test>,
     /// The parallelism of the pipeline. Each lane reads some of the source's splits (files or
     /// partitions) and has its own transaction at each sink. Weir divides a plain file of over 16 MiB
-    /// among the lanes, unless it is followed or ordered, or is CSV without `multiline: false`.
+    /// among the lanes, unless it is followed, ordered or compressed.
     /// You can change the number of lanes whenever you start Weir.
     #[serde(default = "default_lanes")]
     #[schemars(range(min = 1, max = 256))]

@@ -28,6 +28,7 @@
 //! | | `footer`, `pages`, `thrift`, `errors` | fetch a file's parts, within limits |
 //! | `store` | | defines what buckets and folders have in common |
 //! | `text` | `reader`, `resume` | cut the bytes of one split into batches |
+//! | | `row_starts` | finds where the ranges of a CSV file can begin |
 //! | | `explain`, `header`, `sniff`, `encodings` | handle CSV headers, and describe bad input |
 //! | | `progress`, `settings` | connect a reader to its source |
 //! | | `marks`, `checksum`, `blocks`, `buffer` | read and hash bytes |

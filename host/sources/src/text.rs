@@ -4,7 +4,8 @@
 //! reads `blocks` of the contents into a `buffer`, lets [`weir_formats::cut`] decode them and find
 //! the records, and keeps the position, its `marks` and its `checksum` up to date. `resume`
 //! prepares a reader that starts in the middle of a file. `header` handles the first row of a CSV
-//! file. `sniff`, `encodings` and `explain` say what is wrong with bad input.
+//! file, and `row_starts` finds where its ranges can begin. `sniff`, `encodings` and `explain` say
+//! what is wrong with bad input.
 
 mod archive;
 pub(crate) mod blocks;
@@ -18,5 +19,6 @@ pub(crate) mod marks;
 pub(crate) mod progress;
 pub(crate) mod reader;
 pub(crate) mod resume;
+pub(crate) mod row_starts;
 pub(crate) mod settings;
 pub(crate) mod sniff;

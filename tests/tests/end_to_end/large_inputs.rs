@@ -45,17 +45,13 @@ mod with_parquet {
         let json = (0..RECORDS).map(|id| format!("{{\"id\":{id},\"text\":\"{text}\"}}\n"));
         let csv = (0..RECORDS).map(|id| format!("{id},{text}\n"));
         let has_cores = std::thread::available_parallelism().unwrap().get() > 1;
-        for (name, contents, has_lanes) in [
-            ("a.jsonl", String::from_iter(json), has_cores),
-            (
-                "a.csv",
-                format!("id,text\n{}", String::from_iter(csv)),
-                false,
-            ),
+        for (name, contents) in [
+            ("a.jsonl", String::from_iter(json)),
+            ("a.csv", format!("id,text\n{}", String::from_iter(csv))),
         ] {
             let project = Project::default();
             let config = init(&project, name, &contents).await;
-            assert_eq!(config.contains("lanes: 2"), has_lanes, "{config}");
+            assert_eq!(config.contains("lanes: 2"), has_cores, "{config}");
             assert!(!config.contains("multiline"), "{config}");
             project.run(0).await;
             let digest = Place::folder(&project.join("out")).digest();

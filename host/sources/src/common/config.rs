@@ -146,9 +146,9 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("examples" = [["price", "sold_on"]]))]
     pub(crate) null_columns: Vec<String>,
-    /// For `format: csv`: whether a quoted field may contain line feeds. With `false`, several
-    /// lanes can read one large file in parallel, but a row that spans several lines stops the
-    /// pipeline.
+    /// For `format: csv`: whether a quoted field may contain line feeds. With `false`, a row that
+    /// spans several lines stops the pipeline, and Weir need not read a large file in advance to
+    /// divide it among the lanes.
     #[serde(default = "yes")]
     pub(crate) multiline: bool,
     /// The maximum size of a record, including its line feed. You can set at most `32MiB`. A longer
@@ -534,6 +534,11 @@ impl FileSourceConfig {
             },
             header.len(),
         )
+    }
+
+    /// Whether a line feed may lie inside a record.
+    pub(crate) fn has_multiline_rows(&self) -> bool {
+        self.is_csv() && self.multiline
     }
 
     /// Creates the cutter that finds the records of this format. `header` has the column names of

@@ -286,7 +286,9 @@ impl Reconciler<'_> {
             if config.follow && is_usual && !facts.lacks_decision {
                 return Ok(false);
             }
-            relocated = relocate(contents, found.compression, &delivered).map_err(io)?;
+            let is_multiline = config.has_multiline_rows();
+            relocated =
+                relocate(contents, found.compression, &delivered, is_multiline).map_err(io)?;
             facts.has_delivered_bytes = relocated.is_some();
         }
 

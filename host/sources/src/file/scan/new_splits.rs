@@ -18,7 +18,8 @@ use crate::common::identity::{
     ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash,
 };
 use crate::common::position::{FilePosition, SplitRange, hashed_length};
-use crate::text::contents::Compression;
+use crate::text::contents::{Compression, Contents};
+use crate::text::row_starts::RowStarts;
 
 /// A file is not divided if it is smaller than the total size of all files, divided by this many
 /// files for each lane. With that many files, the lanes finish at about the same time anyway, and
@@ -133,24 +134,33 @@ impl Reconciler<'_> {
     /// `after` is the offset at which its reading begins.
     fn divide(&self, found: &FoundFile, after: u64) -> io::Result<Vec<ByteRange>> {
         let scanner = self.scan.scanner;
-        if let Some(contents) = &found.contents
-            && scanner.may_cut()
+        let config = &scanner.config;
+        let size = found.stamp.size;
+        let smallest_divided = self.lookup.bytes / (u64::from(scanner.lanes) * FILES_PER_LANE);
+        let may_divide = scanner.may_cut()
             && !found.is_compressed()
             && after == 0
-        {
-            let smallest_divided = self.lookup.bytes / (u64::from(scanner.lanes) * FILES_PER_LANE);
-            if found.stamp.size >= smallest_divided
-                && ranges::has_lines(&contents.first(0)?, &scanner.config)
-            {
-                return ranges::cut(
-                    &contents.file,
-                    found.stamp.size,
-                    scanner.lanes,
-                    scanner.config.max_record(),
-                );
+            && size >= smallest_divided.max(2 * ranges::MIN_RANGE_BYTES);
+        let file = match &found.contents {
+            Some(contents) if may_divide && ranges::has_lines(&contents.first(0)?, config) => {
+                &contents.file
             }
+            _ => return Ok(vec![ByteRange::WHOLE]),
+        };
+        if !config.has_multiline_rows() {
+            let line_start = |from| ranges::record_end(file, from, config.max_record());
+            return ranges::cut(size, scanner.lanes, line_start);
         }
-        Ok(vec![ByteRange::WHOLE])
+        let contents = Contents::of_file(file.try_clone()?.into(), Compression::None)?;
+        let mut rows = RowStarts::open(&contents, &found.path, config);
+        ranges::cut(size, scanner.lanes, |from| {
+            match rows.as_mut().and_then(|rows| rows.next_from(from)) {
+                // Later scans recognise a range by the line feed before it, which a file with
+                // carriage returns as line ends lacks.
+                Some(start) if ranges::begins_a_record(file, start)? => Ok(Some(start)),
+                _ => Ok(None),
+            }
+        })
     }
 
     /// The first line of a new file, for its split id. Returns `None` if a followed file has no

@@ -28,24 +28,20 @@ pub(super) fn has_lines(first: &[u8], config: &FileSourceConfig) -> bool {
         && sniff::is_list(first, config) != Some(true)
 }
 
-/// Splits a file of `size` bytes into at most `ranges` ranges. Omits a boundary if no record ends
-/// within `record_bytes` of it.
+/// Splits a file of `size` bytes into at most `ranges` ranges. `next_start` returns the start of a
+/// record near an offset, and is called with rising offsets. Where it has none, there is no boundary.
 pub(super) fn cut(
-    file: &File,
     size: u64,
     ranges: u32,
-    record_bytes: usize,
+    mut next_start: impl FnMut(u64) -> io::Result<Option<u64>>,
 ) -> io::Result<Vec<ByteRange>> {
     let ranges = u64::from(ranges).min(size / MIN_RANGE_BYTES).max(1);
     let mut bounds = vec![0];
     for number in 1..ranges {
         let aimed = size / ranges * number;
         let last = bounds.last().copied().unwrap_or_default();
-        if let Some(bound) = record_end(file, aimed.max(last), record_bytes)?
-            .filter(|bound| *bound > last && *bound < size)
-        {
-            bounds.push(bound);
-        }
+        let bound = next_start(aimed.max(last))?;
+        bounds.extend(bound.filter(|bound| *bound > last && *bound < size));
     }
     let ends = bounds.iter().skip(1).copied().map(Some).chain([None]);
     Ok(bounds
@@ -163,7 +159,10 @@ mod tests {
     fn a_small_file_is_left_whole() {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(&b"line\n".repeat(1000)).unwrap();
-        assert_eq!(cut(&file, 5000, 8, 1024).unwrap(), [ByteRange::WHOLE]);
+        assert_eq!(
+            cut(5000, 8, |from| record_end(&file, from, 1024)).unwrap(),
+            [ByteRange::WHOLE]
+        );
     }
 
     #[test]
@@ -172,7 +171,7 @@ mod tests {
         let size = 4 * MIN_RANGE_BYTES;
         file.set_len(size).unwrap(); // not one line feed
         assert_eq!(
-            cut(&file, size, 4, 1024 * 1024).unwrap(),
+            cut(size, 4, |from| record_end(&file, from, 1024 * 1024)).unwrap(),
             [ByteRange::WHOLE]
         );
     }
@@ -189,7 +188,7 @@ mod tests {
             }
             let mut file = tempfile::tempfile().unwrap();
             file.write_all(&bytes).unwrap();
-            let ranges = cut(&file, bytes.len() as u64, wanted, 1024 * 1024).unwrap();
+            let ranges = cut(bytes.len() as u64, wanted, |from| record_end(&file, from, 1024 * 1024)).unwrap();
             prop_assert!(are_complete(ranges.iter().copied()));
             prop_assert!(ranges.len() <= wanted as usize);
             prop_assert!(ranges.len() as u64 >= u64::from(wanted).min(bytes.len() as u64 / MIN_RANGE_BYTES).max(1));

@@ -19,11 +19,12 @@ use crate::text::contents::Compression;
 const MAX_CHECKSUM_ATTEMPTS: usize = 16;
 
 /// The positions of a file's ranges in its new contents, in the same order. `None` if a delivered
-/// byte has changed.
+/// byte has changed. `has_multiline_rows` says that a line feed may lie inside a record.
 pub(super) fn relocate(
     contents: &FileContents,
     compression: Compression,
     delivered: &[FilePosition],
+    has_multiline_rows: bool,
 ) -> io::Result<Option<Vec<FilePosition>>> {
     let growth = contents.length as i64
         - delivered
@@ -42,7 +43,8 @@ pub(super) fn relocate(
                     old,
                     lowest: earlier.cursor.offset,
                 };
-                let is_free = delivered.iter().skip(index).all(FilePosition::is_unread);
+                let is_free = !has_multiline_rows
+                    && delivered.iter().skip(index).all(FilePosition::is_unread);
                 match search.find(shift, growth)? {
                     None if old.is_unread() => search.choose(is_free)?,
                     found => found,
@@ -152,8 +154,9 @@ impl RangeSearch<'_> {
         )? == self.old.correction.checksum)
     }
 
-    /// Chooses a start for a range without delivered records, which can begin at any line. The
-    /// range stays near its old offset if `is_free` says that no delivered range follows.
+    /// Chooses a start for a range without delivered records, which can begin at any record. The
+    /// range stays near its old offset if `is_free` says that each line is a record, and that no
+    /// delivered range follows. Otherwise it begins where the previous range has stopped.
     fn choose(&self, is_free: bool) -> io::Result<Option<u64>> {
         if is_free
             && let Some(begins) = ranges::record_end(

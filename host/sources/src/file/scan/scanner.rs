@@ -196,14 +196,9 @@ impl Scanner {
             .any(|pattern| pattern.names(path))
     }
 
-    /// Whether files may be split into ranges. Followed files may not, because they grow. Multiline
-    /// CSV may not either, because only parsing from the beginning shows whether a line feed is
-    /// inside quotes.
+    /// Whether files may be split into ranges. Followed files may not, because they grow.
     pub(super) fn may_cut(&self) -> bool {
-        let stays_whole = self.config.follow
-            || self.config.ordered
-            || (self.config.is_csv() && self.config.multiline);
-        self.lanes > 1 && !stays_whole
+        self.lanes > 1 && !self.config.follow && !self.config.ordered
     }
 
     /// The patterns, formatted for a message.

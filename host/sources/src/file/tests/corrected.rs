@@ -26,7 +26,15 @@ async fn half_read(counts: [u32; 4]) -> (Folder, Vec<String>, Records) {
     let lines = Vec::from_iter(
         (0..=LANES * MIN_RANGE_BYTES / LINE_BYTES).map(|number| format!("{filler} {number:08}")),
     );
-    let mut folder = Folder::new(FileFormat::Lines);
+    half_read_of(Folder::new(FileFormat::Lines), lines, counts).await
+}
+
+/// Like [`half_read`], for a file with these records.
+async fn half_read_of(
+    mut folder: Folder,
+    lines: Vec<String>,
+    counts: [u32; 4],
+) -> (Folder, Vec<String>, Records) {
     let mut delivered = Records::new();
     folder.write("in.txt", lines.join("\n") + "\n");
     let run = &mut start(&folder).await;
@@ -112,6 +120,27 @@ async fn it_goes_on_after_any_edit_of_its_undelivered_lines() {
             delivered,
         )
         .await;
+    }
+}
+
+#[tokio::test]
+async fn an_unread_range_of_an_edited_csv_file_does_not_begin_inside_quotes() {
+    // Each line inside the quotes is a valid row, too.
+    let note = format!("1,{}\n", "x".repeat(1000)).repeat(16);
+    let rows = (0..=LANES * MIN_RANGE_BYTES / LINE_BYTES).map(|id| format!("{id},\"{note}{id}\""));
+    let rows = Vec::from_iter(rows);
+    for counts in [[100, 0, 0, 0], [0, 0, 0, 0], [0, 0, 100, 0]] {
+        let mut folder = Folder::new(FileFormat::Csv);
+        folder.config.header = false;
+        folder.config.columns = vec!["id".to_owned(), "note".to_owned()];
+        let (folder, rows, delivered) = half_read_of(folder, rows.clone(), counts).await;
+        let known = std::collections::BTreeSet::from_iter(texts(&delivered));
+        let edit = |row: String| match known.contains(&row) {
+            true => row,
+            false => row.replace('x', "y").replacen('y', "", 7),
+        };
+        let edited = Vec::from_iter(rows.into_iter().map(edit));
+        finish(folder, &edited, delivered).await;
     }
 }
 

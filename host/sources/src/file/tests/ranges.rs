@@ -239,8 +239,51 @@ async fn a_csv_file_whose_rows_are_lines_is_cut_and_read_by_its_header() {
     );
 }
 
+/// The rows of a CSV file that a source with so many lanes reads, and its number of splits.
+async fn csv_rows(folder: &Folder, lanes: u32) -> (Vec<Vec<u8>>, usize) {
+    let mut run = start(folder, lanes).await;
+    let splits = run.source.discover(&folder.known).await.unwrap();
+    let mut rows = Vec::new();
+    for split in &splits {
+        let mut records = Records::new();
+        run.read_split(split, &mut records).await.unwrap();
+        rows.extend(records.into_values());
+    }
+    (rows, splits.len())
+}
+
 #[tokio::test]
-async fn followed_compressed_and_csv_files_are_left_whole() {
+async fn csv_with_line_feeds_in_quotes_gives_the_same_rows_in_ranges_as_in_one_split() {
+    for (separator, line_end) in [(',', "\n"), (';', "\r\n")] {
+        // Nearly each line feed lies inside quotes, and the line after it looks like a row.
+        let inner_line = format!("1{separator}\"\"{}\"\"{line_end}", "x".repeat(500));
+        let mut text = format!("id{separator}note{line_end}");
+        while (text.len() as u64) < 3 * MIN_RANGE_BYTES {
+            let note = inner_line.repeat(text.len() % 19);
+            text += &format!("{}{separator}\"{note}\"{line_end}", text.len());
+        }
+        let keys = serde_json::json!({ "format": "csv", "separator": separator });
+        let folder = Folder::with_keys(keys);
+        folder.write("in.txt", text);
+        let (whole, _) = csv_rows(&folder, 1).await;
+        let (divided, splits) = csv_rows(&folder, 3).await;
+        assert_eq!(splits, 3);
+        assert!(divided == whole, "the ranges have other rows");
+    }
+}
+
+#[tokio::test]
+async fn no_range_of_a_csv_file_begins_after_a_bad_row() {
+    let rows = lines(2).replace(' ', ",");
+    let folder = Folder::new(FileFormat::Csv);
+    folder.write("in.txt", format!("a,b\n{rows}1,\"open\" quote\n{rows}"));
+    let mut run = start(&folder, 4).await;
+    let splits = run.source.discover(&folder.known).await.unwrap();
+    assert_eq!(splits.len(), 2, "{splits:?}");
+}
+
+#[tokio::test]
+async fn followed_and_compressed_files_are_left_whole() {
     let text = lines(2);
     let mut followed = folder(&text);
     followed.config = followed.config.clone().followed();
@@ -249,19 +292,6 @@ async fn followed_compressed_and_csv_files_are_left_whole() {
             .await
             .source
             .discover(&followed.known)
-            .await
-            .unwrap()
-            .len(),
-        1
-    );
-
-    let csv = Folder::new(FileFormat::Csv);
-    csv.write("in.txt", format!("a\n{text}"));
-    assert_eq!(
-        start(&csv, 2)
-            .await
-            .source
-            .discover(&csv.known)
             .await
             .unwrap()
             .len(),
