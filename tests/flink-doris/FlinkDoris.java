@@ -18,13 +18,14 @@ import org.apache.flink.connector.kafka.source.enumerator.initializer.OffsetsIni
 import org.apache.flink.runtime.minicluster.MiniCluster;
 import org.apache.flink.runtime.minicluster.MiniClusterConfiguration;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
+import org.apache.flink.table.api.bridge.java.StreamTableEnvironment;
 
 /**
- * Passes the JSON of a Kafka topic on to a Doris table with two-phase commit, without parsing it. All jobs run in this
- * JVM, so the later ones are warm.
+ * Copies a Kafka topic to a Doris table with two-phase commit. All jobs run in this JVM, so the later ones are warm.
  *
- * <p>Argument: BROKERS. Each line of stdin is TOPIC FRONT-END DATABASE.TABLE, and the response is the job's CPU time in
- * seconds.
+ * <p>Argument: BROKERS. Each line of stdin describes a job, with tabs between its parts. The job TOPIC FRONT-END
+ * DATABASE.TABLE passes JSON on without parsing it. If FORMAT and COLUMNS follow, Flink SQL applies change events. The
+ * response is the job's CPU time in seconds, without the time for planning it.
  */
 public final class FlinkDoris {
     private static final long CHECKPOINT_INTERVAL_MS = 10_000;
@@ -42,18 +43,45 @@ public final class FlinkDoris {
         System.out.println("ready");
         var orders = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String order = orders.readLine(); order != null; order = orders.readLine()) {
-            String[] words = order.split(" ");
+            String[] words = order.split("\t");
             var job = StreamExecutionEnvironment.getExecutionEnvironment(config);
             job.setParallelism(1).enableCheckpointing(CHECKPOINT_INTERVAL_MS);
             job.getConfig().enableObjectReuse();
-            job.fromSource(source(arguments[0], words[0]), WatermarkStrategy.noWatermarks(), "topic")
-                    .sinkTo(sink(words[1], words[2]));
+            if (words.length > 3) {
+                addSqlJob(job, arguments[0], words);
+            } else {
+                job.fromSource(source(arguments[0], words[0]), WatermarkStrategy.noWatermarks(), "topic")
+                        .sinkTo(sink(words[1], words[2]));
+            }
+            var graph = job.getStreamGraph().getJobGraph();
             Duration before = cpuTime();
-            cluster.executeJobBlocking(job.getStreamGraph().getJobGraph());
+            cluster.executeJobBlocking(graph);
             System.out.println(cpuTime().minus(before).toMillis() / 1000.0);
         }
         cluster.close();
         System.exit(0);
+    }
+
+    private static void addSqlJob(StreamExecutionEnvironment job, String brokers, String[] words) {
+        var tables = StreamTableEnvironment.create(job);
+        tables.executeSql(
+                """
+                CREATE TABLE changes (%s) WITH (
+                  'connector' = 'kafka', 'properties.bootstrap.servers' = '%s', 'topic' = '%s', 'format' = %s,
+                  'scan.startup.mode' = 'earliest-offset', 'scan.bounded.mode' = 'latest-offset')
+                """
+                        .formatted(words[4], brokers, words[0], words[3]));
+        tables.executeSql(
+                """
+                CREATE TABLE replica (%s) WITH (
+                  'connector' = 'doris', 'fenodes' = '%s', 'table.identifier' = '%s', 'sink.label-prefix' = '%s',
+                  'username' = 'root', 'password' = '', 'sink.enable-2pc' = 'true', 'sink.enable-delete' = 'true',
+                  'sink.properties.format' = 'json', 'sink.properties.read_json_by_line' = 'true')
+                """
+                        .formatted(words[4], words[1], words[2], words[2].replace('.', '_')));
+        tables.createStatementSet()
+                .addInsertSql("INSERT INTO replica SELECT * FROM changes")
+                .attachAsDataStream();
     }
 
     private static KafkaSource<String> source(String brokers, String topic) {

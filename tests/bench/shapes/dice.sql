@@ -6,6 +6,6 @@ create macro moment(i, salt) as timestamp '2024-01-01' + to_seconds(i * 7 + pick
 create macro sometimes(i, salt, value) as if(pick(i, salt + 50, 5) = 0, null, value);
 create macro word(i, salt) as one_of(i, salt, [
     'parcel', 'left at the door', 'ring twice', 'fragile,', 'gift', 'second floor', 'no invoice', 'before noon,',
-    'neighbour', 'returned', 'express', 'weekday', 'the 27" screen', 'Größe M', 'call first', 'in two parts'
+    '请放在门口', 'returned', 'express', '周末不在家', 'the 27" screen', 'Größe M', 'call first', 'in two parts'
 ]);
 create macro words(i, salt, most) as array_to_string([word(i * 64 + n, salt) for n in range(1 + pick(i, salt, most))], ' ');

@@ -1,5 +1,6 @@
 //! The benchmark's cases.
 
+mod cdc;
 mod changes;
 mod checkpoint;
 mod compare;
@@ -46,6 +47,8 @@ use crate::data::{Input, empty};
 use crate::host::Runner;
 use crate::report::{Goal, Row};
 
+pub(crate) use doris::DATABASE;
+
 /// Files that the records of the large cases lie in.
 const INPUT_FILES: u64 = 4;
 
@@ -74,6 +77,8 @@ pub(crate) enum Case {
     FirstJob,
     /// Wide and nested records from Kafka into every sink, beside Flink and Debezium's JDBC sink
     WideKafka,
+    /// Debezium's and Canal's events into Doris, ClickHouse and 100 tables, beside Flink SQL
+    Cdc,
     /// Records made on the spot into files, beside Apache Flink
     Generated,
     /// Orders summed up by minute and product, beside Apache Flink
@@ -151,6 +156,7 @@ impl Case {
             Self::Shapes => shapes::measure(bench),
             Self::FirstJob => first_job::measure(bench),
             Self::WideKafka => wide_kafka::measure(bench),
+            Self::Cdc => cdc::measure(bench),
             Self::Generated => generated::measure(bench),
             Self::Window => window::measure(bench),
             Self::State => state::measure(bench),

@@ -29,6 +29,7 @@ mod flink;
 mod floor;
 mod host;
 mod orders;
+mod peers;
 
 mod cases;
 

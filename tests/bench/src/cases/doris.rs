@@ -20,7 +20,7 @@ use crate::series::{Contestant, Figure, rounds};
 /// Records, as a part of those of the large cases: Doris gets orders, which are made first.
 const PART: u64 = 4;
 /// Where the loads go.
-pub(super) const DATABASE: &str = "shop";
+pub(crate) const DATABASE: &str = "shop";
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() / PART).max(1);

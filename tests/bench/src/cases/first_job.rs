@@ -15,24 +15,35 @@ use crate::measure::{self, Usage};
 use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
-/// The records, as a part of those of the large cases.
-const PART: u64 = 20;
+/// The records of a large and of a small file, as parts of those of the large cases.
+const LARGE_PART: u64 = 20;
+const SMALL_PART: u64 = 2_000;
+/// The goal for the wall time of `weir init`, as a part of both commands: a quarter of `weir run`.
+const INIT_GOAL: Goal = Goal::AtMost(0.2);
 
 /// Each job's name, its records, the ending of its file, and the goal for its wall time as a
 /// multiple of DuckDB's.
 const JOBS: [(&str, Shape, &str, f64); 6] = [
-    ("wide CSV", TRIPS, "csv", 1.5),
-    ("wide gzipped CSV", TRIPS, "csv.gz", 1.5),
-    ("wide JSON", VISITS, "json", 1.5),
-    ("nested JSON", BASKETS, "json", 1.5),
-    ("wide Parquet", VISITS, "parquet", 3.0),
-    ("nested Parquet", BASKETS, "parquet", 3.0),
+    ("wide CSV", TRIPS, "csv", 0.75),
+    ("wide gzipped CSV", TRIPS, "csv.gz", 0.75),
+    ("wide JSON", VISITS, "json", 0.75),
+    ("nested JSON", BASKETS, "json", 0.75),
+    ("wide Parquet", VISITS, "parquet", 1.2),
+    ("nested Parquet", BASKETS, "parquet", 1.2),
 ];
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
-    let records = (bench.arguments.records() / PART).max(100);
+    let mut rows = measure_files(bench, LARGE_PART)?;
+    rows.extend(measure_files(bench, SMALL_PART)?);
+    Ok(rows)
+}
+
+fn measure_files(bench: &Bench, part: u64) -> anyhow::Result<Vec<Row>> {
+    let records = (bench.arguments.records() / part).max(100);
+    let has_goals = part == LARGE_PART;
     let mut rows = Vec::new();
     for (name, shape, ending, goal) in JOBS {
+        let name = format!("{}{name}", if has_goals { "" } else { "small " });
         let file = make_file(bench, &shape, ending, records)?;
         let mut contestants = vec![
             Contestant::new("DuckDB", records, || in_duckdb(bench, &file, records)),
@@ -49,8 +60,9 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         let [duckdb, _, init, both] = series.as_slice() else {
             bail!("four series were expected")
         };
-        rows.push(Row::of(init).against(init, duckdb, Figure::Wall, None));
-        rows.push(Row::of(both).against(both, duckdb, Figure::Wall, Some(Goal::AtMost(goal))));
+        let goal = has_goals.then_some(Goal::AtMost(goal));
+        rows.push(Row::of(init).against(init, both, Figure::Wall, goal.and(Some(INIT_GOAL))));
+        rows.push(Row::of(both).against(both, duckdb, Figure::Wall, goal));
     }
     Ok(rows)
 }

@@ -27,12 +27,21 @@ const MORE_ROUNDS: usize = 3;
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() / PART).max(100);
-    JOBS.iter()
-        .map(|job| measure_job(bench, job, records))
-        .collect()
+    let mut rows = Vec::new();
+    let mut product = 1.0;
+    for job in &JOBS {
+        let (row, ratio) = measure_job(bench, job, records)?;
+        rows.push(row);
+        product *= ratio;
+    }
+    let mean = f64::powf(product, 1.0 / JOBS.len() as f64);
+    let mean = Row::value("the geometric mean", [mean], "times DuckDB's CPU time");
+    rows.push(mean.held_to(Goal::AtMost(0.6)));
+    Ok(rows)
 }
 
-fn measure_job(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Row> {
+/// Also returns the median of Weir's CPU time, as a multiple of DuckDB's.
+fn measure_job(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<(Row, f64)> {
     let (all, tenth) = (
         Input::make(bench, job, records)?,
         Input::make(bench, job, records / 10)?,
@@ -51,9 +60,10 @@ fn measure_job(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Row> {
     let [tenth, _, weir, duckdb] = series.as_slice() else {
         bail!("four series were expected")
     };
-    Ok(Row::of(weir)
-        .against(weir, duckdb, Figure::Cpu, Some(Goal::AtMost(job.goal)))
-        .against(weir, tenth, Figure::Peak, Some(super::FLAT)))
+    let row = Row::of(weir)
+        .against(weir, duckdb, Figure::Cpu, Some(Goal::AtMost(1.0)))
+        .against(weir, tenth, Figure::Peak, Some(super::FLAT));
+    Ok((row, weir.ratio_to(duckdb, Figure::Cpu).median))
 }
 
 /// Writes records of a shape into a file, whose `ending` determines the format.

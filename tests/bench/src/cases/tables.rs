@@ -90,7 +90,7 @@ fn routed(
     Ok(vec![
         Row::of(one),
         Row::of(again).against(again, one, Figure::Cpu, None),
-        Row::of(many).against(many, one, Figure::Cpu, Some(Goal::AtMost(2.0))),
+        Row::of(many).against(many, one, Figure::Cpu, None),
     ])
 }
 

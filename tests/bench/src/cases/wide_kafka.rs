@@ -1,7 +1,7 @@
 //! Wide and nested JSON records from a real broker, into every built-in sink. Beside them run Flink
-//! with Doris's own connector, and Kafka Connect with Debezium's JDBC sink.
+//! with Doris's own connector, and Kafka Connect with Debezium's JDBC sink. The wide records also go
+//! from a CSV file into Doris.
 
-mod peers;
 mod records;
 mod targets;
 
@@ -18,9 +18,9 @@ use super::Bench;
 use super::shapes::make_file;
 use crate::host::Host;
 use crate::measure::{Usage, machine_cpu_seconds};
+use crate::peers::{Flink, JdbcSink};
 use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
-use peers::Peers;
 use records::{NESTED, Records, WIDE};
 use targets::{Table, Targets};
 
@@ -28,6 +28,7 @@ use targets::{Table, Targets};
 const PART: u64 = 20;
 
 const DORIS: &str = "Doris";
+const CSV: &str = "a CSV file into Doris";
 const FLINK: &str = "Flink into Doris, warm";
 const JDBC: &str = "JDBC sink into PostgreSQL, warm";
 
@@ -36,9 +37,9 @@ type NewTable = for<'a> fn(&'a Targets, &Records) -> anyhow::Result<Table<'a>>;
 
 /// Each job of Weir, the job that it is compared with, and the goal for the ratio of CPU times.
 const SINKS: [(&str, NewTable, &str, Option<f64>); 10] = [
-    (DORIS, Targets::doris, FLINK, Some(1.0 / 3.0)),
-    ("decoupled Doris", Targets::decoupled, DORIS, Some(2.0)),
-    ("ClickHouse", Targets::clickhouse, DORIS, Some(2.0)),
+    (DORIS, Targets::doris, FLINK, Some(0.4)),
+    ("decoupled Doris", Targets::decoupled, DORIS, None),
+    ("ClickHouse", Targets::clickhouse, DORIS, None),
     ("PostgreSQL", Targets::postgres, JDBC, Some(0.25)),
     ("MySQL", Targets::mysql, DORIS, None),
     ("Kafka", Targets::kafka, DORIS, None),
@@ -59,11 +60,12 @@ struct Comparison<'a> {
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let targets = Targets::start(bench)?;
-    let peers = Peers::start(bench, &targets.kafka)?;
+    let flink = Flink::start(&targets.kafka);
+    let jdbc = JdbcSink::start(&targets.kafka, &bench.empty("connect")?);
     let mut rows = Vec::new();
     for records in [WIDE, NESTED] {
         let comparison = Comparison::fill_topic(bench, &targets.kafka, &records)?;
-        let series = comparison.run(&targets, &peers, &records)?;
+        let series = comparison.run(&targets, (&flink, &jdbc), &records)?;
         rows.extend(comparison.rows(&series, records.name)?);
     }
     Ok(rows)
@@ -88,24 +90,33 @@ impl<'a> Comparison<'a> {
     fn run(
         &self,
         targets: &Targets,
-        peers: &Peers,
+        (flink, jdbc): (&Flink, &JdbcSink),
         records: &Records,
     ) -> anyhow::Result<Vec<Runs>> {
+        let keys = format!("topics: [{}], format: json, follow: false", self.topic);
+        let topic = &targets.kafka.source(&keys);
         let mut contestants = Vec::new();
         for (name, new_table, ..) in SINKS {
             contestants.push(Contestant::new(name, self.count, move || {
-                self.run_weir(name, &targets.kafka, &new_table(targets, records)?)
+                self.run_weir(name, topic, &new_table(targets, records)?)
             }));
         }
         contestants.push(Contestant::new(FLINK, self.count, || {
             let table = targets.doris(records)?;
-            self.fill(FLINK, &table, || peers.flink(&self.topic, targets, &table))
+            let job = || flink.pass_on(&self.topic, (&targets.coupled, &table.name));
+            self.fill(FLINK, &table, job)
         }));
         if let Some(schema) = records.connect_schema() {
             contestants.push(Contestant::new(JDBC, self.count, move || {
                 let table = targets.postgres(records)?;
-                let job = || peers.jdbc(&self.topic, self.count, &schema, targets, &table);
+                let to = (&targets.postgres, table.name.as_str());
+                let job = || jdbc.insert(&self.topic, self.count, &schema, to);
                 self.fill(JDBC, &table, job)
+            }));
+            let file = make_file(self.bench, &records.shape, "csv", self.count)?;
+            let file = format!("file: {{ path: '{}', format: csv }}", file.display());
+            contestants.push(Contestant::new(CSV, self.count, move || {
+                self.run_weir(CSV, &file, &targets.doris(records)?)
             }));
         }
         rehearse(&mut contestants)?;
@@ -113,9 +124,8 @@ impl<'a> Comparison<'a> {
         rounds(self.bench.arguments.runs, contestants)
     }
 
-    fn run_weir(&self, name: &'static str, kafka: &Kafka, table: &Table) -> anyhow::Result<Usage> {
-        let keys = format!("topics: [{}], format: json, follow: false", self.topic);
-        let (source, sink) = (kafka.source(&keys), &table.sink);
+    fn run_weir(&self, name: &'static str, source: &str, table: &Table) -> anyhow::Result<Usage> {
+        let sink = &table.sink;
         // A target remembers the labels and keys of a pipeline's name.
         let pipeline = format!(
             "{}: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }} }}",

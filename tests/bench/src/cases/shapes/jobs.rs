@@ -7,8 +7,6 @@ pub(super) struct Job {
     /// `csv`, `json` or `parquet`.
     pub(super) format: &'static str,
     pub(super) work: Work,
-    /// Weir's CPU time, as a multiple of DuckDB's.
-    pub(super) goal: f64,
 }
 
 pub(crate) struct Shape {
@@ -82,35 +80,30 @@ pub(super) const JOBS: [Job; 10] = [
         shape: BASKETS,
         format: "json",
         work: Work::Parquet,
-        goal: 1.2,
     },
     Job {
         name: "CSV of 16 columns into Parquet",
         shape: SHIPMENTS,
         format: "csv",
         work: Work::Parquet,
-        goal: 1.0,
     },
     Job {
         name: "CSV with nulls into Parquet",
         shape: TRIPS,
         format: "csv",
         work: Work::Parquet,
-        goal: 0.9,
     },
     Job {
         name: "JSON with nulls into Parquet",
         shape: TRIPS,
         format: "json",
         work: Work::Parquet,
-        goal: 0.9,
     },
     Job {
         name: "Parquet into JSON lines",
         shape: VISITS,
         format: "parquet",
         work: Work::JsonLines,
-        goal: 1.5,
     },
     Job {
         name: "a map that lifts nested fields",
@@ -124,7 +117,6 @@ pub(super) const JOBS: [Job; 10] = [
             types: "id: 'bigint', created: 'text', customer: 'struct(name text, address \
                     struct(city text))', items: 'struct(sku text)[]', note: 'text'",
         },
-        goal: 1.2,
     },
     Job {
         name: "a map that counts a nested list",
@@ -136,7 +128,6 @@ pub(super) const JOBS: [Job; 10] = [
             query: "select len(items) as count, created, id, note, items[1].sku as sku from given",
             types: "id: 'bigint', created: 'text', items: 'struct(sku text)[]', note: 'text'",
         },
-        goal: 1.5,
     },
     Job {
         name: "a map that computes three fields of 21",
@@ -151,7 +142,6 @@ pub(super) const JOBS: [Job; 10] = [
                     visitor, width from given",
             types: VISITS.in_duckdb,
         },
-        goal: 1.2,
     },
     Job {
         name: "a map that converts two fields of CSV",
@@ -167,7 +157,6 @@ pub(super) const JOBS: [Job; 10] = [
                     status: 'text', shipped: 'text', promised: 'text', received: 'text', \
                     handover: 'text', carrier: 'text', remark: 'text'",
         },
-        goal: 1.2,
     },
     Job {
         name: "a filter on two numbers",
@@ -178,6 +167,5 @@ pub(super) const JOBS: [Job; 10] = [
             query: "from given where price > 100 and millis < 4500",
             types: VISITS.in_duckdb,
         },
-        goal: 0.75,
     },
 ];
