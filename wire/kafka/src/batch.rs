@@ -39,6 +39,6 @@ fn checksum(bytes: &[u8]) -> u32 {
     if cfg!(target_family = "wasm") {
         TABLE.checksum(bytes)
     } else {
-        crc32c::crc32c(bytes)
+        crc_fast::crc32_iscsi(bytes)
     }
 }
