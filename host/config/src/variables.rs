@@ -167,7 +167,7 @@ impl VariableError {
             ),
             Self::Malformed { .. } if is_password => (
                 codes::CONFIG_BAD_VARIABLE,
-                "this password contains a `${` that does not begin a valid variable",
+                "this password contains a `${` that does not begin a valid variable".to_owned(),
                 "write `${NAME}` or `${file:PATH}`; there are no defaults. Write `$${` for a \
                  literal `${`"
                     .to_owned(),
