@@ -138,7 +138,7 @@ impl KafkaSourceConfig {
 
     /// Whether the configuration lets tables of several databases fill one target table.
     pub fn merges_tables(&self) -> bool {
-        self.whole_key == Some(true) || self.routing.iter().any(|it| !it.refuses_namesakes)
+        self.whole_key == Some(true) || self.routing.iter().any(|it| !it.is_by_table)
     }
 
     pub(crate) fn shaping(&self) -> Shaping {

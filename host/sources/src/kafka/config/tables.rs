@@ -14,9 +14,9 @@ const TABLE_FIELD: &str = "__table";
 pub(crate) struct TableRouting {
     /// The tables whose events the pipeline leaves out.
     pub(crate) skipped: BTreeSet<String>,
-    /// Whether tables of the same name in two databases stop the pipeline. They do unless the user
-    /// has chosen the field.
-    pub(crate) refuses_namesakes: bool,
+    /// Whether the source table's name alone decides the route, because the user has chosen no
+    /// field. Then tables of the same name in two databases stop the pipeline.
+    pub(crate) is_by_table: bool,
 }
 
 impl KafkaSourceConfig {
@@ -42,7 +42,7 @@ impl KafkaSourceConfig {
             .get_or_insert_with(|| TABLE_FIELD.to_owned());
         self.routing = Some(TableRouting {
             skipped,
-            refuses_namesakes: !is_chosen,
+            is_by_table: !is_chosen,
         });
     }
 }

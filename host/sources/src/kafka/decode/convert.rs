@@ -55,9 +55,16 @@ pub(crate) struct Buffers {
     unchecked: u8,
     has_null_list: bool,
     pub(super) described: Described,
-    /// The offset and the record key of the last delete event.
-    last_delete: Option<(i64, Vec<u8>)>,
+    last_delete: Option<Delete>,
     remarked: Remarked,
+}
+
+/// A delete event, as far as it tells which tombstone belongs to it.
+struct Delete {
+    offset: i64,
+    key: Vec<u8>,
+    /// Its source table, if the pipeline routes by that.
+    table: Option<String>,
 }
 
 pub(crate) struct Converter<'a> {
@@ -204,8 +211,21 @@ impl<'a> Converter<'a> {
         if let Some(value) = value.filter(|value| remarked.is_new(value.schema_id())) {
             remarks::warn(config, decoder, topic, value);
         }
-        let follows_its_delete = last_delete.take().is_some_and(|(offset, key)| {
-            value.is_none() && offset + 1 == record.offset && record.key == Some(key.as_slice())
+        let mut of_tombstone = None;
+        if value.is_none() && config.routing.is_some() {
+            let key_schema = match keys.describe_key(record, encoding, decoder, key)? {
+                Some(Key::Typed(datum)) => datum.schema_name().map(str::to_owned),
+                Some(Key::Plain(_)) | None => None,
+            };
+            key.clear();
+            keys.write_key(record, encoding, decoder, key)?;
+            of_tombstone = Some(source_of_tombstone(key, key_schema.as_deref(), topic));
+        }
+        let follows_its_delete = last_delete.take().is_some_and(|delete| {
+            value.is_none()
+                && delete.offset + 1 == record.offset
+                && record.key == Some(delete.key.as_slice())
+                && delete.table == of_tombstone.as_deref().map(|it| SourceTable::of(it).name)
         });
         match decoder.describes.get().copied().unwrap_or_default() {
             Wanted::Nothing => {}
@@ -230,16 +250,6 @@ impl<'a> Converter<'a> {
                 );
             }
         }
-        let mut of_tombstone = None;
-        if value.is_none() && config.routing.is_some() {
-            let key_schema = match keys.describe_key(record, encoding, decoder, key)? {
-                Some(Key::Typed(datum)) => datum.schema_name().map(str::to_owned),
-                Some(Key::Plain(_)) | None => None,
-            };
-            key.clear();
-            keys.write_key(record, encoding, decoder, key)?;
-            of_tombstone = Some(source_of_tombstone(key, key_schema.as_deref(), topic));
-        }
         let mut write_key = |out: &mut Vec<u8>| keys.write_key(record, encoding, decoder, out);
         out.clear();
         let change = match rows {
@@ -261,12 +271,17 @@ impl<'a> Converter<'a> {
             }
             Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
         };
+        let routing = config.routing.as_ref();
         if config.has_only_copies
-            && config.routing.is_none()
+            && routing.is_none_or(|it| it.is_by_table)
             && value.is_some()
             && envelope.is_delete()
         {
-            *last_delete = record.key.map(|key| (record.offset, key.to_vec()));
+            *last_delete = record.key.map(|key| Delete {
+                offset: record.offset,
+                key: key.to_vec(),
+                table: routing.map(|_| SourceTable::of(envelope.source.unwrap_or_default()).name),
+            });
         }
         match envelope.source {
             Some(source) => context.note_source(place, source, record.timestamp)?,
@@ -384,7 +399,7 @@ impl EventContext<'_> {
         };
         let table = SourceTable::of(source);
         snapshots.note(&table.name, source, timestamp);
-        if !routing.refuses_namesakes || routing.skipped.contains(&table.name) {
+        if !routing.is_by_table || routing.skipped.contains(&table.name) {
             return Ok(());
         }
         self.decoder

@@ -77,6 +77,52 @@ async fn a_delete_and_its_tombstone_become_rows_unless_tombstones_are_skipped() 
 }
 
 #[tokio::test]
+async fn a_routed_tombstone_has_the_schema_of_its_delete_only_in_the_same_table() {
+    let fields = json!([{ "field": "id", "type": "int32" }, { "field": "n", "type": "int32" }]);
+    let row = json!({ "field": "after", "type": "struct", "fields": fields });
+    let delete = json!({ "op": "d", "before": { "id": 1, "n": 2 }, "source": { "table": "a" } });
+    let event = json!({ "schema": { "type": "struct", "fields": [row] }, "payload": delete });
+    for (topic_in_key, has_field, is_key_only) in [
+        ("db.public.a", false, false),
+        ("db.public.b", false, true),
+        ("db.public.a", true, true),
+    ] {
+        let key = json!({ "id": 1, "__dbz__physicalTableIdentifier": topic_in_key }).to_string();
+        let cluster = cluster_with(&[&[]]);
+        for value in [Some(event.to_string().as_bytes()), None] {
+            let mut state = cluster.state();
+            state.log("t", 0).push(Some(key.as_bytes()), value, &[]);
+        }
+        let keys = json!({ "format": "connect-json", "changes": "debezium", "metadata": { "source_table": "t" } });
+        let mut config = config(&cluster, keys);
+        config.has_only_copies = true;
+        config.route_by_table(Default::default(), has_field);
+        let mut source = KafkaSource::new(&config, Path::new(""), Default::default()).unwrap();
+        source.describe_records(weir_records::schema::Wanted::Columns);
+        source.mix_schemas();
+        let split = source
+            .discover(&Positions::default())
+            .await
+            .unwrap()
+            .remove(0);
+        let beginnings = source.beginnings();
+        source.decided(&beginnings);
+        let mut reader = source.open(&split, beginnings.get(&split)).await.unwrap();
+        let mut has_n = Vec::new();
+        while has_n.len() < 2 {
+            match reader.read(&LIMITS).await.unwrap() {
+                Read::Batch(batch) => has_n.extend(
+                    (0..batch.count).map(|at| batch.schema_at(at).unwrap().get("n").is_some()),
+                ),
+                Read::Idle => source.changed().await.unwrap(),
+                _ => panic!("the topic has two good records"),
+            }
+        }
+        assert_eq!(has_n, [true, !is_key_only], "{topic_in_key} {has_field}");
+    }
+}
+
+#[tokio::test]
 async fn versions_do_not_depend_on_batches_or_restarts() {
     let cluster = cluster_with(&[&[INSERT; 150]]);
     let first = Run::to_end(&cluster, keys(&json!([])), &Ledger::default())
