@@ -178,9 +178,9 @@ impl Guess {
         }
         for (span, place) in &self.members {
             if let Some(field) = self.fields.get_mut(*place)
-                && let Some(value) = text.get(span.clone()).and_then(json::value)
+                && let Some(written) = text.get(span.clone())
             {
-                field.values.add_value(&value, self.reading);
+                field.values.add_member(written, self.reading);
             }
         }
     }

@@ -14,6 +14,7 @@ use chrono::{DateTime, NaiveDate, Timelike};
 use crate::Number;
 
 pub use iso::{iso_days, iso_micros};
+pub(crate) use spellings::begins_with_other_word;
 pub use zones::TimeZone;
 
 /// The years 1 to 9999, in milliseconds since 1970.

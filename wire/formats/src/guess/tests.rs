@@ -36,6 +36,7 @@ const SPELLINGS: &[&str] = &[
     "(Sun, )?[01]?[13][/.-][01]?[13][/.-]2026( 12:00)?",
     "(1 )?Mar(ch)? (1, )?2026",
     "[0-9]{1,2}:[0-5]0(:00)?",
+    "(mar|Marc|may|eee|EEE|Non|tru|sun|abc)[a-e0-9 ]{0,6}",
     "true|FALSE|True",
     "|NA|NA|NULL|-|[.]|n/a",
     "[a-fe0-9 ü-]{1,10}",

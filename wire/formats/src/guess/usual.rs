@@ -6,7 +6,7 @@ use std::io::Write as _;
 use super::conventions::null_word;
 use super::seen::{NumberSize, is_boolean, time, with_point};
 use crate::number::split_digits;
-use crate::time::{Order, iso_days, iso_micros};
+use crate::time::{Order, begins_with_other_word, iso_days, iso_micros};
 use crate::{Mark, Number};
 
 /// A double keeps each decimal number with this many digits.
@@ -36,6 +36,9 @@ impl<'a> Usual<'a> {
     #[inline]
     pub(super) fn of(text: &'a str) -> Option<Self> {
         let bytes = text.as_bytes();
+        if bytes.len() > "false".len() && begins_with_other_word(bytes) {
+            return Some(Self::Text);
+        }
         if let Some(number) = PlainNumber::parse(bytes) {
             return Some(Self::Number(number));
         }

@@ -5,8 +5,8 @@ use super::Reading;
 use super::conventions::{FieldStats, null_word};
 use super::seen::{Seen, time};
 use super::usual::{PlainNumber, Usual, is_number_with_some_mark, is_time_in_some_order};
-use crate::time::Order;
-use crate::{Mark, Value, csv};
+use crate::time::{Order, begins_with_other_word};
+use crate::{Mark, Value, csv, json};
 
 const MARKS: [Option<Mark>; 3] = [None, Some(Mark::Point), Some(Mark::Comma)];
 const ORDERS: [Option<Order>; 3] = [None, Some(Order::DayFirst), Some(Order::MonthFirst)];
@@ -109,9 +109,19 @@ impl FieldValues {
         }
     }
 
-    /// Adds the value of a JSON member.
+    /// Adds the value of a JSON member as it is written.
     #[inline]
-    pub(super) fn add_value(&mut self, value: &Value<'_>, reading: Reading) {
+    pub(super) fn add_member(&mut self, written: &str, reading: Reading) {
+        // Most text shows with its first letters that it is no number or time, and is not decoded.
+        if let [b'"', inside @ ..] = written.as_bytes()
+            && begins_with_other_word(inside)
+        {
+            self.common.add_string();
+            return self.stats.add_usual_text(&Usual::Text);
+        }
+        let Some(value) = &json::value(written) else {
+            return;
+        };
         match value {
             Value::Number(text) => match PlainNumber::parse(text.as_bytes()) {
                 Some(number) => {

@@ -193,6 +193,26 @@ fn is_zone_name(name: &[u8]) -> bool {
     (3..=5).contains(&name.len()) && name.iter().all(u8::is_ascii_uppercase)
 }
 
+/// Whether the text begins with three letters with which no time begins.
+#[inline]
+pub(crate) fn begins_with_other_word(text: &[u8]) -> bool {
+    text.first_chunk::<3>().is_some_and(|letters| {
+        letters.iter().all(u8::is_ascii_alphabetic)
+            && by_initials(text, &WEEKDAYS)
+                .or(by_initials(text, &MONTHS))
+                .is_none()
+    })
+}
+
+/// The name that has the first three letters of the text, with its place from 1.
+#[inline(always)]
+fn by_initials(text: &[u8], names: &[&'static str]) -> Option<(u32, &'static str)> {
+    let initials = text.first_chunk::<3>()?.map(|it| it.to_ascii_lowercase());
+    (1..)
+        .zip(names.iter().copied())
+        .find(|(_, name)| name.as_bytes().first_chunk() == Some(&initials))
+}
+
 /// The text that is not read yet.
 struct Rest<'a>(&'a [u8]);
 
@@ -238,18 +258,15 @@ impl Rest<'_> {
     }
 
     /// Reads one of the names, or three or more of its first letters. Returns its place, from 1.
-    fn name(&mut self, names: &[&str]) -> Option<u32> {
+    #[inline(always)]
+    fn name(&mut self, names: &[&'static str]) -> Option<u32> {
         let text = self.0.trim_ascii_start();
+        let (place, name) = by_initials(text, names)?;
         let (word, rest) = text.split_at(
             text.iter()
                 .take_while(|byte| byte.is_ascii_alphabetic())
                 .count(),
         );
-        // The first three letters tell the names apart.
-        let initials = word.first_chunk::<3>()?.map(|it| it.to_ascii_lowercase());
-        let (place, name) = (1..)
-            .zip(names)
-            .find(|(_, name)| name.as_bytes().first_chunk() == Some(&initials))?;
         let start = name.as_bytes().get(..word.len())?;
         start.eq_ignore_ascii_case(word).then_some(())?;
         self.0 = rest;
