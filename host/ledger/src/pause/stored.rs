@@ -76,6 +76,14 @@ impl<C: Transactional> Database for ForPaused<C> {
         self.inner.has_witness(pipeline)
     }
 
+    fn misses_witness(&self, pipeline: &PipelineId) -> bool {
+        self.inner.misses_witness(pipeline)
+    }
+
+    fn other_witnesses(&self, pipeline: &PipelineId) -> Vec<String> {
+        self.inner.other_witnesses(pipeline)
+    }
+
     async fn with_removed_secrets(&self, conn: &mut C) -> Result<(), LedgerError> {
         self.inner.with_removed_secrets(conn).await
     }

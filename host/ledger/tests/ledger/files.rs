@@ -752,6 +752,18 @@ mod restored {
     }
 
     #[tokio::test]
+    async fn the_handle_for_a_paused_pipeline_reports_missing_and_foreign_witnesses() {
+        let (folder, path) = folder();
+        start(&path).await.run(1).await;
+        let other = Arc::new(open(&folder.path().join("other.db")).await);
+        let paused = other.clone().for_paused(&pipeline());
+        assert!(paused.lacks_witness(&pipeline()));
+        let earlier = paused.earlier_ledgers(&pipeline());
+        assert_eq!(earlier, other.earlier_ledgers(&pipeline()));
+        assert_eq!(earlier.len(), 1);
+    }
+
+    #[tokio::test]
     async fn the_witness_speaks_of_its_own_ledger_whatever_the_files_are_called() {
         let (folder, path) = folder();
         let copy = older(&path, 2).await;
