@@ -17,7 +17,6 @@ use weir_records::text::clean_line;
 use wit_component::{AdapterModuleDidNotExport, ComponentEncoder, StringEncoding};
 
 use crate::limits::MAX_MESSAGE_BYTES;
-use crate::version;
 
 /// The export of a program, which runs once and ends. The host never calls it.
 const START: &str = "_start";
@@ -170,16 +169,7 @@ pub(crate) fn wrap(mut bytes: Vec<u8>, contract: &str) -> Result<Vec<u8>, (Code,
         let exports: Vec<&str> = exported
             .iter()
             .map(String::as_str)
-            .filter(|name| {
-                [
-                    contract,
-                    version::TIMER,
-                    version::JOINT,
-                    version::LOOK,
-                    version::TABLE_TARGET,
-                ]
-                .contains(name)
-            })
+            .filter(|name| *name == contract || world::OPTIONAL_EXPORTS.contains(name))
             .collect();
         let internal = |error: String| {
             (

@@ -4,6 +4,11 @@
 use weir_protocol::Hash;
 use wit_parser::{Resolve, SourceMap, UnresolvedPackageGroup, WorldId};
 
+use crate::version::{JOINT, LOOK, MIGRATION, TABLE_TARGET, TIMER};
+
+/// The interfaces that a module may export beside its contract.
+pub(super) const OPTIONAL_EXPORTS: [&str; 5] = [TIMER, JOINT, LOOK, TABLE_TARGET, MIGRATION];
+
 /// The files of each package.
 static PACKAGES: &[&[&str]] = include!(concat!(env!("OUT_DIR"), "/wit.rs"));
 
@@ -11,8 +16,8 @@ pub(super) fn digest() -> Hash {
     Hash::of(PACKAGES.concat().concat().as_bytes())
 }
 
-/// A world with these exports, which may import all of WASI and TLS. A component keeps only the
-/// imports that its code uses.
+/// A world with these exports, which may import all that the host serves. A component keeps only
+/// the imports that its code uses.
 pub(super) fn exporting(exports: &[&str]) -> Result<(Resolve, WorldId), String> {
     let packages = PACKAGES
         .iter()
@@ -33,12 +38,13 @@ pub(super) fn exporting(exports: &[&str]) -> Result<(Resolve, WorldId), String> 
                 "wasi:",
                 "weir:net/",
                 "weir:schema/",
-                "weir:table/facts",
+                "weir:table/",
                 "weir:trust/",
             ]
             .iter()
             .any(|package| name.starts_with(package))
         })
+        .filter(|name| !OPTIONAL_EXPORTS.contains(&name.as_str()))
         .map(|name| format!("import {name};"));
     let items: String = imports
         .chain(exports.iter().map(|name| format!("export {name};")))

@@ -117,6 +117,20 @@ async fn only_its_own_imports_count_as_needs() {
 }
 
 #[tokio::test]
+async fn a_module_without_types_may_use_every_interface_for_tables() {
+    let import = r#"(import "weir:table/versions@0.2.0" "take" (func))"#;
+    assert!(
+        sink(&module(&[(";; IMPORTS", import)]))
+            .await
+            .may_take_version()
+    );
+    // Were the export ignored, the sink would load, and its copy would miss each migration.
+    let part = r#"(func (export "weir:table/copy@0.2.0#keeps-copy") (result i32) unreachable)"#;
+    let error = load(&module(&[(";; EXPORTS", part)])).await.err().unwrap();
+    assert_eq!(error.code(), codes::CONTRACT_SHAPE, "{error}");
+}
+
+#[tokio::test]
 async fn a_module_may_bring_its_own_types() {
     // Only its own section can say that its strings are UTF-16.
     let mut bytes = module(&[
