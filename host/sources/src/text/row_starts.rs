@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use weir_formats::cut::{CutLimits, Cutter, Dialect, Window};
+use weir_formats::cut::{CutLimits, Cutter, Window};
 
 use super::blocks::BlockReader;
 use super::contents::Contents;
@@ -34,15 +34,10 @@ impl RowStarts {
         let offset = header.length as u64;
         let mut blocks = BlockReader::at(contents, offset).ok()?;
         blocks.block_bytes = BLOCK_BYTES;
-        // With a word for null, the cutter would copy the rows.
-        let dialect = Dialect {
-            null: None,
-            ..header.dialect
-        };
         let longest = config.max_record();
         Some(Self {
             blocks,
-            cutter: Cutter::csv(dialect, header.names.len()),
+            cutter: config.csv_cutter(header.dialect, &header.names),
             limits: CutLimits {
                 bytes: longest,
                 records: u32::MAX,

@@ -263,10 +263,13 @@ async fn csv_with_line_feeds_in_quotes_gives_the_same_rows_in_ranges_as_in_one_s
             text += &format!("{}{separator}\"{note}\"{line_end}", text.len());
         }
         let keys = serde_json::json!({ "format": "csv", "separator": separator });
-        let folder = Folder::with_keys(keys);
-        folder.write("in.txt", text);
-        let (whole, _) = csv_rows(&folder, 1).await;
-        let (divided, splits) = csv_rows(&folder, 3).await;
+        let read = async |lanes| {
+            let folder = Folder::with_keys(keys.clone());
+            folder.write("in.txt", &text);
+            csv_rows(&folder, lanes).await
+        };
+        let (whole, _) = read(1).await;
+        let (divided, splits) = read(3).await;
         assert_eq!(splits, 3);
         assert!(divided == whole, "the ranges have other rows");
     }
@@ -274,12 +277,18 @@ async fn csv_with_line_feeds_in_quotes_gives_the_same_rows_in_ranges_as_in_one_s
 
 #[tokio::test]
 async fn no_range_of_a_csv_file_begins_after_a_bad_row() {
-    let rows = lines(2).replace(' ', ",");
-    let folder = Folder::new(FileFormat::Csv);
-    folder.write("in.txt", format!("a,b\n{rows}1,\"open\" quote\n{rows}"));
-    let mut run = start(&folder, 4).await;
-    let splits = run.source.discover(&folder.known).await.unwrap();
-    assert_eq!(splits.len(), 2, "{splits:?}");
+    let rows = lines(1).replace(' ', ",");
+    // The reader refuses text after a quote only if it converts the rows, as it does for `null`.
+    for (bad, word) in [("1,2,3", None), ("1,\"open\"quote", Some("NA"))] {
+        for (rows_before, expected) in [(1, 1), (2, 2)] {
+            let folder = Folder::with_keys(serde_json::json!({ "format": "csv", "null": word }));
+            let [before, after] = [rows_before, 3 - rows_before].map(|it| rows.repeat(it));
+            folder.write("in.txt", format!("a,b\n{before}{bad}\n{after}"));
+            let mut run = start(&folder, 2).await;
+            let splits = run.source.discover(&folder.known).await.unwrap();
+            assert_eq!(splits.len(), expected, "{bad}");
+        }
+    }
 }
 
 #[tokio::test]
