@@ -100,5 +100,8 @@ pub(super) fn load_headers(
             .map_err(|_| DorisConfigError::HeaderName(name.clone()))?;
         check_value(name, value)?;
     }
-    Ok(raw.into_iter().collect())
+    // With this hint, Doris expects the fields of each row in the order of the first. The sink
+    // reorders those of some rows, so their values would fill the wrong columns.
+    let is_safe = |(name, _): &(String, String)| !name.eq_ignore_ascii_case("fuzzy_parse");
+    Ok(raw.into_iter().filter(is_safe).collect())
 }

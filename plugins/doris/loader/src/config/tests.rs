@@ -246,6 +246,12 @@ fn owned_headers_are_refused_in_any_case() {
 }
 
 #[test]
+fn doris_is_never_told_that_all_rows_have_their_fields_in_one_order() {
+    let given = [("Fuzzy_Parse".to_owned(), "true".to_owned())];
+    assert_eq!(super::headers::load_headers(given.into()).unwrap(), []);
+}
+
+#[test]
 fn what_a_schema_cannot_say_is_checked() {
     assert!(matches!(
         with("fe", json!([])),
