@@ -252,11 +252,8 @@ async fn days_decimals_and_documents_arrive_also_if_doris_shows_its_hidden_colum
         .column("doc", ColumnType::Json);
     let mut rig = Rig::new(Keyed::new(Dialect::V2_0, &table)).await;
     let with = |id, price: &str, doc: &str| {
-        put(id, "", 1).replacen(
-            '{',
-            &format!(r#"{{"day":"2024-02-29Z","price":"{price}","doc":{doc},"#),
-            1,
-        )
+        let more = format!(r#","day":"2024-02-29Z","price":"{price}","doc":{doc}}}"#);
+        put(id, "", 1).replace('}', &more)
     };
     let records = [
         with(1, "1.5", r#""text""#),

@@ -30,8 +30,19 @@ fn encode(
     (0..batch.count).map(outcome).collect()
 }
 
-fn meaning(line: Result<String, String>) -> Result<Result<Value, String>, String> {
-    line.map(|line| line.parse::<Value>().map_err(|_| line.replace(' ', "")))
+/// The fields of a line, sorted by name. A number that no float holds stays text.
+fn meaning(line: Result<String, String>) -> Result<Vec<(String, Value)>, String> {
+    let line = line?;
+    let members = weir_sdk::formats::json::members(line.as_bytes()).unwrap();
+    let mut fields = Vec::from_iter(members.map(|(name, written)| {
+        let as_written = |_| json!({ "written": written.replace(' ', "") });
+        (
+            name.into_owned(),
+            written.parse().unwrap_or_else(as_written),
+        )
+    }));
+    fields.sort_by_key(|(name, _)| name.clone());
+    Ok(fields)
 }
 
 /// An encoder for JSON records into a table, with further keys in its config.
