@@ -5,7 +5,6 @@ mod csv;
 mod encoder;
 pub(crate) mod gzip;
 pub(crate) mod headers;
-mod known_fields;
 mod mapping;
 pub(crate) mod plan;
 pub(crate) mod rows;

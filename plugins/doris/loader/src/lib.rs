@@ -21,7 +21,7 @@
 //! | | `writer` | keeps the table up to date, and encodes batches |
 //! | | `needs` | lists the host interfaces that the sinks import |
 //! | `encode` | `plan` | chooses how records are sent to the table |
-//! | | `encoder`, `known_fields` | write records as JSON lines: value by value, or by copying |
+//! | | `encoder` | writes records as JSON lines, value by value or by copying |
 //! | | `zone` | chooses a load's time zone |
 //! | | `mapping` | lists the columns that a load fills |
 //! | | `value`, `scalar`, `time` | check values, and rewrite them for Doris |

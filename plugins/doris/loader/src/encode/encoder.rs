@@ -4,6 +4,8 @@
 //! With the option `deleted`, each line has Doris's delete sign. A delete keeps only its key and its
 //! version. Doris validates it like any row, so its NOT NULL columns get the zero of their type.
 
+mod known_fields;
+
 use weir_sdk::formats::time::TimeZone;
 use weir_sdk::formats::{json, short};
 use weir_sdk::schema::{Schema, Type};
@@ -13,13 +15,13 @@ use weir_table::zone::{self, TableZone};
 use weir_table::{Converter, Dialect, Mapping, Reason, Value};
 
 use crate::config::checked::DorisConfig;
-use crate::encode::known_fields::KnownFields;
 use crate::encode::mapping::{FieldFacts, LoadColumn};
 use crate::encode::rows::{EncodedRows, push_line};
 use crate::encode::scalar::{Strictness, ValueWriter};
 use crate::encode::time::TimeWriter;
 use crate::encode::zone::LoadZone;
 use crate::table::definition::{DELETE_SIGN, DorisTable};
+use known_fields::KnownFields;
 
 /// Converts JSON or CSV records into JSON lines for one definition of the table.
 pub(crate) struct JsonRowEncoder {

@@ -9,7 +9,7 @@ use weir_table::changes::Deletes;
 use weir_table::model::OrdinaryValues;
 use weir_table::{Mapping, Value, value_of};
 
-use crate::encode::encoder::JsonRowEncoder;
+use super::JsonRowEncoder;
 use crate::encode::mapping::LoadColumn;
 use crate::table::definition::DELETE_SIGN;
 
