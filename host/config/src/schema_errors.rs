@@ -118,7 +118,7 @@ impl SchemaViolation<'_> {
         }
     }
 
-    /// Builds an error that points at the key at `segments`, whatever its value is.
+    /// Builds an error that points at a key, not at its value. `segments` is the path to that key.
     fn key_error(
         segments: Vec<PathSegment>,
         code: Code,

@@ -50,7 +50,7 @@ fn address_and_name((doris, table): (&Emulator, &str)) -> String {
 }
 
 impl JdbcSink {
-    /// Kafka Connect keeps its files in `folder`.
+    /// Starts Kafka Connect for Debezium's JDBC sink, with its files in `folder`.
     pub(crate) fn start(kafka: &Kafka, folder: &Path) -> Self {
         let brokers = kafka.brokers.join(",");
         let mut command = script("peers.sh");

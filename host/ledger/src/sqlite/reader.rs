@@ -67,7 +67,7 @@ impl ReadOnlyDatabase for SqliteReader {
     }
 }
 
-/// What [`read`] begins before it runs a query.
+/// Whether [`read`] begins a transaction before it runs a query.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Begin {
     Transaction,

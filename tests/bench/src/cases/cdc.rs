@@ -137,7 +137,8 @@ impl<'a> Servers<'a> {
         Ok(rows.into_iter().flatten().collect())
     }
 
-    /// A name that no other run has. A target remembers the labels and keys of a pipeline's name.
+    /// A new name for a run's pipeline and its target. Under a used name, the target would still
+    /// have the labels of the earlier run's transactions.
     fn new_name(&self) -> String {
         format!("run_{}", self.runs.replace(self.runs.get() + 1))
     }

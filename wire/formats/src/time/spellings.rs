@@ -204,7 +204,8 @@ pub(crate) fn begins_with_other_word(text: &[u8]) -> bool {
     })
 }
 
-/// The name that has the first three letters of the text, with its place from 1.
+/// Finds the month or weekday in `names` that begins with the first three letters of `text`.
+/// Returns its number, counted from 1, and its name.
 #[inline(always)]
 fn by_initials(text: &[u8], names: &[&'static str]) -> Option<(u32, &'static str)> {
     let initials = text.first_chunk::<3>()?.map(|it| it.to_ascii_lowercase());

@@ -147,7 +147,8 @@ impl OrdinaryValues {
         is_ordinary.then_some(end)
     }
 
-    /// Whether the text of a CSV field or of a JSON string is ordinary. The caller checks its UTF-8.
+    /// Whether the column takes this text of a CSV field or a JSON string unchanged, without further
+    /// checks. The caller must check that the text is UTF-8.
     #[inline]
     pub fn has_text(&self, text: &[u8]) -> bool {
         self.has_string(text)

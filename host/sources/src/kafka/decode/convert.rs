@@ -59,7 +59,7 @@ pub(crate) struct Buffers {
     remarked: Remarked,
 }
 
-/// A delete event, as far as it tells which tombstone belongs to it.
+/// The parts of a delete event by which the reader recognises the tombstone that follows it.
 struct Delete {
     offset: i64,
     key: Vec<u8>,

@@ -84,7 +84,7 @@ impl Events<'_> {
         Ok(topic)
     }
 
-    /// The change with this number, and the number of its table.
+    /// Generates the change event at position `number`. Returns the index of its table, and the event.
     fn change(self, number: u64) -> (u64, Change) {
         let spell = match self.format {
             Format::Canal => Kind::canal_value,
