@@ -38,6 +38,15 @@ struct Column {
     name: String,
     kind: String,
     default_kind: String,
+    default_expression: String,
+}
+
+/// The columns of a table that an insert can fill.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct TableColumns {
+    pub(crate) all: Vec<model::Column>,
+    /// The names of those whose DEFAULT is an empty array or map, as in the tables that Weir creates.
+    pub(crate) with_empty_default: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -54,6 +63,17 @@ impl Table {
     /// Its full name, quoted for SQL.
     pub(crate) fn relation(&self) -> String {
         format!("{}.{}", name(&self.database), name(&self.name))
+    }
+}
+
+impl TableColumns {
+    /// The table with these columns, as the SDK's model has it.
+    pub(crate) fn to_model(&self, table: &Table) -> model::Table {
+        model::Table {
+            columns: self.all.clone(),
+            key: table.key(),
+            ..model::Table::default()
+        }
     }
 }
 
@@ -94,27 +114,29 @@ impl Catalogue {
         Ok(found?.into_iter().next())
     }
 
-    /// Those that an insert can fill.
     pub(crate) fn columns(
         &mut self,
         Table { database, name, .. }: &Table,
-    ) -> Result<Vec<model::Column>, Error> {
-        let rows = self.rows(&format!(
-            "SELECT name, type AS kind, default_kind FROM system.columns
+    ) -> Result<TableColumns, Error> {
+        let rows: Vec<Column> = self.rows(&format!(
+            "SELECT name, type AS kind, default_kind, default_expression FROM system.columns
              WHERE database = {} AND table = {} AND default_kind IN ('', 'DEFAULT') ORDER BY \
              position",
             text(database),
             text(name)
         ))?;
-        let column = |Column {
-                          name,
-                          kind,
-                          default_kind,
-                      }| model::Column {
-            has_default: !default_kind.is_empty(),
-            ..crate::kind::column(&name, &kind)
-        };
-        Ok(rows.into_iter().map(column).collect())
+        let mut columns = TableColumns::default();
+        for row in rows {
+            columns.all.push(model::Column {
+                has_default: !row.default_kind.is_empty(),
+                ..crate::kind::column(&row.name, &row.kind)
+            });
+            let is_collection = row.kind.starts_with("Array(") || row.kind.starts_with("Map(");
+            if is_collection && matches!(&*row.default_expression, "[]" | "map()") {
+                columns.with_empty_default.push(row.name);
+            }
+        }
+        Ok(columns)
     }
 
     /// If the user lacks SELECT on the table, the server's count of rows decides. That count

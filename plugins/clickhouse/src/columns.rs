@@ -3,10 +3,10 @@
 use std::cell::Cell;
 
 use weir_sdk::{Error, Input};
-use weir_table::model::Column;
+use weir_table::model::{Column, Scalar};
 use weir_table::{Fill, Mapping, Missing};
 
-use crate::catalogue::Table;
+use crate::catalogue::{Table, TableColumns};
 use crate::config::Config;
 use crate::row_binary::Encoding;
 use crate::times::Times;
@@ -17,6 +17,10 @@ pub(crate) struct InsertColumn {
     pub(crate) column: Column,
     /// Whether a record without a value for it is rejected, because ClickHouse would store a zero.
     pub(crate) is_required: bool,
+    /// Whether the column gets its default for a null, which it cannot hold.
+    pub(crate) takes_null_as_missing: bool,
+    /// Whether its default is NULL, a zero or an empty value.
+    pub(crate) defaults_to_zero: bool,
     /// `None` for a type that the sink cannot write in RowBinary.
     pub(crate) encoding: Option<Encoding>,
     /// Whether the current insert in RowBinary has the column. Its first row decides that.
@@ -27,10 +31,16 @@ pub(crate) struct InsertColumn {
     pub(crate) needs_offsets: Cell<bool>,
 }
 
+impl InsertColumn {
+    pub(crate) fn is_text(&self) -> bool {
+        matches!(self.column.domain.scalar(), Some(Scalar::Text(_)))
+    }
+}
+
 /// Matches the fields of `input` with a table's columns. Fails if a CSV header does not fit them.
 pub(crate) fn mapping(
     table: &Table,
-    columns: &[Column],
+    columns: &TableColumns,
     times: &Times,
     config: &Config,
     input: &Input,
@@ -39,7 +49,7 @@ pub(crate) fn mapping(
     let missing = options.missing_fields();
     // The sorting key may also have expressions. A delete keeps its values for those.
     let mut key = table.key();
-    key.retain(|name| config.deleted().is_some() && columns.iter().any(|it| it.name == *name));
+    key.retain(|name| config.deleted().is_some() && columns.all.iter().any(|it| it.name == *name));
     options.keys.key = key;
     let column = |column: &Column| {
         let is_required = column.not_null && !column.has_default && missing != Missing::Default;
@@ -55,6 +65,9 @@ pub(crate) fn mapping(
             kind: InsertColumn {
                 column: column.clone(),
                 is_required,
+                takes_null_as_missing: missing == Missing::Default,
+                defaults_to_zero: !column.has_default
+                    || columns.with_empty_default.contains(&column.name),
                 encoding: Encoding::of(&column.sql, times.are_utc()),
                 is_in_header: Cell::default(),
                 has_type: Cell::default(),
@@ -62,7 +75,7 @@ pub(crate) fn mapping(
             },
         }
     };
-    let columns = columns.iter().map(column).collect();
+    let columns = columns.all.iter().map(column).collect();
     let mut mapping = Mapping::by_name(columns, &options, &table.relation(), input)?;
     mapping.keeps_values_of_deletes = true;
     Ok(mapping)

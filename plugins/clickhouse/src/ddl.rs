@@ -117,6 +117,10 @@ impl Target for Statements {
         }
     }
 
+    fn writes_nested_as_text(&self) -> bool {
+        true
+    }
+
     fn create(&self, Table { columns, key, .. }: &Table) -> Result<String, Error> {
         let marker = self
             .marker

@@ -27,9 +27,9 @@ use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::migration::stored::{KeyCursor, StoredTable};
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::{Error, Format, Profile, Role, Setup, schema};
-use weir_table::model::{Column, Keeper, Table};
+use weir_table::model::{Keeper, Table};
 
-use catalogue::Catalogue;
+use catalogue::{Catalogue, TableColumns};
 use config::Config;
 use insert::{MAX_BINARY_REFUSALS, stored_nothing};
 use ranges::TimeRanges;
@@ -54,7 +54,7 @@ struct ClickHouse {
 /// What the sink has learned from a look at the table.
 struct KnownTable {
     table: catalogue::Table,
-    columns: Vec<Column>,
+    columns: TableColumns,
     times: Times,
     ranges: TimeRanges,
     text_inserter: Http,
@@ -85,11 +85,7 @@ impl ClickHouse {
     }
 
     fn model(&mut self, table: &catalogue::Table) -> Result<Table, Error> {
-        Ok(Table {
-            columns: self.catalogue.columns(table)?,
-            key: table.key(),
-            ..Table::default()
-        })
+        Ok(self.catalogue.columns(table)?.to_model(table))
     }
 
     fn inspect(&mut self) -> Result<KnownTable, Error> {
@@ -98,9 +94,8 @@ impl ClickHouse {
             .find(self.config.database.as_deref(), &self.config.table)?;
         repeats::check(&mut self.catalogue, &table, self.setup.lanes)?;
         changes::check_table(&self.config, &table)?;
-        let model = self.model(&table)?;
-        let columns = model.columns.clone();
-        self.keeper.see(model);
+        let columns = self.catalogue.columns(&table)?;
+        self.keeper.see(columns.to_model(&table));
         let settings = self.catalogue.settings()?;
         let relation = table.relation();
         let (config, setup) = (&self.config, &self.setup);
@@ -181,7 +176,7 @@ impl DeferredSink for ClickHouse {
                 let table = catalogue.look_up(config.database.as_deref(), &config.table)?;
                 let columns = table.map(|it| catalogue.columns(&it)).transpose()?;
                 let table = Table {
-                    columns: columns.unwrap_or_default(),
+                    columns: columns.unwrap_or_default().all,
                     ..Table::default()
                 };
                 Ok::<_, Error>(table.wants_version(field, config.options.ddl.create))

@@ -20,8 +20,8 @@ const UNUSUAL: &str = "the value needs the checks for text";
 /// Writes the rows of one insert. Its header has the fields of the first record, and all columns that
 /// are NULL without a field. ClickHouse fills the other columns with their defaults.
 pub(crate) struct BinaryRows<'a> {
-    /// Whether a row has NULL for a missing field. That is wrong if the column has since got a
-    /// DEFAULT, which the server's check of the header would not notice.
+    /// Whether a row has NULL or a zero for a missing field. That is wrong if the column has since
+    /// got a DEFAULT, which the server's check of the header would not notice.
     pub(crate) has_missing_field: &'a Cell<bool>,
 }
 
@@ -35,7 +35,8 @@ impl Dialect for BinaryRows<'_> {
     #[inline(always)]
     fn value(&self, to: &InsertColumn, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Reason> {
         match value {
-            Value::Default | Value::Unused => self.write_missing(to, value, out),
+            Value::Null if !to.column.not_null => encoding_of(to).and_then(|it| it.write_zero(out)),
+            Value::Null | Value::Default | Value::Unused => self.write_missing(to, value, out),
             value => encoding_of(to).and_then(|encoding| encoding.write_value(value, out)),
         }
         .ok_or_else(|| UNUSUAL.into())
@@ -51,14 +52,26 @@ impl Dialect for BinaryRows<'_> {
 }
 
 impl BinaryRows<'_> {
+    /// Writes the column's default if that is a zero, or else leaves the column out of the insert. A
+    /// null comes here only for a column that cannot hold it.
     #[inline(never)]
     fn write_missing(&self, to: &InsertColumn, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
-        if matches!(to.encoding, Some(Encoding::Nullable(_))) && !to.column.has_default {
+        let is_allowed = match value {
+            Value::Unused => true,
+            Value::Null => to.takes_null_as_missing,
+            _ => !to.is_required,
+        };
+        is_allowed.then_some(())?;
+        let takes_zero = match &to.encoding {
+            Some(Encoding::Nullable(_) | Encoding::Array(_) | Encoding::Map(_)) => true,
+            Some(Encoding::Enum { .. }) | None => false,
+            Some(_) => matches!(value, Value::Unused),
+        };
+        if takes_zero && to.defaults_to_zero {
             self.has_missing_field.set(true);
-            return encoding_of(to)?.write_value(Value::Null, out);
+            return encoding_of(to)?.write_zero(out);
         }
-        let is_allowed = !to.is_required || matches!(value, Value::Unused);
-        let may_leave_out = is_allowed && to.is_in_header.get() != Some(true);
+        let may_leave_out = !matches!(value, Value::Null) && to.is_in_header.get() != Some(true);
         may_leave_out.then(|| to.is_in_header.set(Some(false)))
     }
 }

@@ -39,7 +39,7 @@ impl Dialect for TextRows<'_> {
     }
 
     fn value(&self, to: &InsertColumn, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Reason> {
-        let is_text = matches!(to.column.domain.scalar(), Some(Scalar::Text(_)));
+        let is_text = to.is_text();
         match value {
             Value::Default if to.is_required => return Err(MISSING.into()),
             // An empty value does not fill a column that holds no text.
@@ -107,7 +107,9 @@ impl TextRows<'_> {
         } else {
             json::write_name(&to.column.name, out);
             match value {
-                // A `String` keeps the white space of a nested value.
+                // Older servers read only a string into a `String`.
+                Parsed::Nested(written) if to.is_text() => json::write_text(written, out),
+                // A `String` inside a nested column keeps the white space of a nested value.
                 Parsed::Nested(written) => out.extend_from_slice(written.as_bytes()),
                 value => json::write(value, out),
             }

@@ -255,6 +255,12 @@ pub trait Target {
         false
     }
 
+    /// Whether the sink itself writes an object or a list as JSON text into a text column. The
+    /// [`Keeper`] then need not rewrite each record that has one.
+    fn writes_nested_as_text(&self) -> bool {
+        false
+    }
+
     /// The maximum length of a column's name, in bytes.
     fn max_name_bytes(&self) -> usize {
         usize::MAX

@@ -147,6 +147,24 @@ impl Encoding {
         Some(())
     }
 
+    /// Appends NULL, or the zero or the empty value of a type that is not Nullable. An enum has none.
+    #[inline]
+    pub(super) fn write_zero(&self, out: &mut Vec<u8>) -> Option<()> {
+        let (value, bytes) = match self {
+            Self::Nullable(_) => (NULL, 1),
+            Self::Array(_) | Self::Map(_) | Self::String | Self::Bool => (0, 1),
+            Self::Float32 => (0, 4),
+            Self::Float64 => (0, 8),
+            Self::Uuid => (0, 16),
+            Self::Integer(Integer { bytes, .. })
+            | Self::Date { bytes, .. }
+            | Self::Time(Time { bytes, .. }) => (0, *bytes),
+            Self::Enum { .. } => return None,
+        };
+        write_integer(value.into(), bytes, out);
+        Some(())
+    }
+
     #[inline(never)]
     fn write_other(&self, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
         match (self, value) {

@@ -186,6 +186,50 @@ async fn each_odd_value_is_stored_or_refused_as_in_json() {
     assert!(loaded.formats.iter().any(|format| format == JSON));
 }
 
+/// A tombstone has only its key, and Debezium's lists can be null.
+#[tokio::test(flavor = "multi_thread")]
+async fn deletes_and_null_lists_go_as_row_binary_and_are_stored_as_from_json() {
+    let server = ClickHouse::start();
+    let typed = || {
+        COLUMNS
+            .iter()
+            .zip(0..)
+            .filter(|((sql, ..), _)| !sql.starts_with("Enum"))
+    };
+    let columns = String::from_iter(typed().map(|((sql, ..), place)| format!("c{place} {sql}, ")));
+    let mut random = Rng::with_seed(86);
+    let change = |id: u32| {
+        let is_delete = id.is_multiple_of(3);
+        let field = |((sql, ordinary, _), place): (&(&str, &str, &str), u32)| {
+            let is_null =
+                id.is_multiple_of(2) && (sql.starts_with("Array") || sql.starts_with("Map"));
+            let choices = if is_null { "null" } else { ordinary };
+            format!(r#""c{place}":{},"#, value(&mut random, choices))
+        };
+        let fields = String::from_iter(typed().filter(|_| !is_delete).map(field));
+        let tags = [r#""tags":["a"],"#, r#""tags":null,"#, ""][id as usize % 5 % 3];
+        format!("{{\"id\":{id},{fields}{tags}\"v\":1,\"gone\":{is_delete}}}\n")
+    };
+    let records = String::from_iter((0..30).map(change));
+    let mut tables = Vec::new();
+    for (query, format) in [("", BINARY), (ONLY_JSON, JSON)] {
+        server.sql(&format!(
+            "CREATE OR REPLACE TABLE t (id UInt32, {columns} tags Array(String) DEFAULT [], \
+             v UInt64, gone UInt8) ENGINE = \
+             ReplacingMergeTree(v, gone) ORDER BY id SETTINGS non_replicated_deduplication_window = 10000"
+        ));
+        let project = Project::default();
+        let keys = "deleted: gone, version: v, missing_fields: default";
+        configure(&project, &server, query, keys, false);
+        project.write("in/a.jsonl", &records);
+        project.run(0).await;
+        assert_eq!(server.take_formats(), [format]);
+        tables.push(server.sql("SELECT * FROM t ORDER BY id"));
+    }
+    assert_eq!(tables[0].len(), 30);
+    assert_eq!(tables[0], tables[1]);
+}
+
 /// Weir 0.5.0 sent JSON, and an upgrade can come between an insert and its confirmation.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_server_drops_a_repeat_in_the_other_format() {

@@ -79,7 +79,8 @@ impl FieldRule {
 
     /// JSON values that [`FieldRule::check_value`] accepts, and that need no rewrite.
     pub(super) fn ordinary_values(&self) -> OrdinaryValues {
-        if self.mismatch.is_some() || self.edit.is_some() {
+        // The ordinary values of a JSON field are objects and lists, which `ScalarToText` leaves.
+        if self.mismatch.is_some() || self.edit.is_some_and(|it| it != ValueEdit::ScalarToText) {
             return OrdinaryValues::NONE;
         }
         let mut values = OrdinaryValues::of(&self.typed_column.domain);

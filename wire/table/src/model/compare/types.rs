@@ -169,10 +169,13 @@ impl SchemaComparer<'_> {
             (Type::Json, Scalar::Text(_))
                 if is_json && actual == wanted && self.options.follows() =>
             {
-                Some(ValueEdit::AllToText)
+                Some(match self.target.writes_nested_as_text() {
+                    true => ValueEdit::ScalarToText,
+                    false => ValueEdit::AllToText,
+                })
             }
             (_, Scalar::Text(_)) if is_json && (kind.is_nested() || *kind == Type::Json) => {
-                Some(ValueEdit::NestedToText)
+                (!self.target.writes_nested_as_text()).then_some(ValueEdit::NestedToText)
             }
             _ => None,
         }

@@ -8,7 +8,7 @@ use crate::model::uuid;
 use weir_contract::{Batch, Column, Format, Framing, Input};
 
 /// A way to rewrite a field's value for its column.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::model) enum ValueEdit {
     /// Reverses the bytes of a bit string, which Debezium sends with the lowest byte first.
     ReverseBytes,
@@ -22,6 +22,8 @@ pub(in crate::model) enum ValueEdit {
     NestedToText,
     /// Turns any value into a string that holds its JSON. A string keeps its quotes.
     AllToText,
+    /// Like `AllToText`, but leaves an object or a list as it is.
+    ScalarToText,
 }
 
 impl ValueEdit {
@@ -29,7 +31,9 @@ impl ValueEdit {
     pub(super) fn apply(self, value: &Value<'_>, format: Format) -> Option<Vec<u8>> {
         let mut out = Vec::new();
         let text = match (self, value) {
-            (_, Value::Missing | Value::Null) => return None,
+            (_, Value::Missing | Value::Null) | (Self::ScalarToText, Value::Nested(_)) => {
+                return None;
+            }
             (Self::ReverseBytes, Value::Text(text)) => BASE64.encode(&Vec::from_iter(
                 bytes::from_base64(text.as_bytes())?.into_iter().rev(),
             )),
@@ -51,7 +55,7 @@ impl ValueEdit {
                 return Some(out);
             }
             (Self::NestedToText | Self::AllToText, Value::Nested(text)) => (*text).to_owned(),
-            (Self::AllToText, _) => {
+            (Self::AllToText | Self::ScalarToText, _) => {
                 json::write(value, &mut out);
                 String::from_utf8(std::mem::take(&mut out)).ok()?
             }
