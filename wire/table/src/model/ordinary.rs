@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 
 use weir_formats::json::{self, Layout, quick};
 use weir_formats::plain;
+use weir_formats::short::find;
 use weir_formats::time::{iso_days, iso_micros};
 
 use super::{Domain, Scalar};
@@ -46,6 +47,20 @@ enum Form {
     },
     /// An object or a list.
     Document,
+    /// A list without white space and without nulls.
+    List(Items),
+}
+
+/// The items of an ordinary list. Doris's syntax for arrays spells them as JSON does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Items {
+    /// Strings without escapes and without single quotes.
+    Text {
+        max_bytes: usize,
+    },
+    Integers {
+        max_digits: usize,
+    },
 }
 
 impl OrdinaryValues {
@@ -64,8 +79,12 @@ impl OrdinaryValues {
 
     /// The ordinary values of a column. They include null.
     pub fn of(domain: &Domain) -> Self {
+        let form = match domain {
+            Domain::List(item) => item.domain.scalar().and_then(Form::of_list),
+            _ => domain.scalar().and_then(Form::of),
+        };
         Self {
-            form: domain.scalar().and_then(Form::of).unwrap_or(Form::Nothing),
+            form: form.unwrap_or(Form::Nothing),
             has_null: true,
             has_numerals: false,
         }
@@ -134,6 +153,7 @@ impl OrdinaryValues {
                 let is_unchecked = self.form == Form::Anything;
                 (end, is_unchecked || is_unicode && self.has_string(text))
             }
+            b'[' if let Form::List(items) = self.form => (items.end_of_list(json, start)?, true),
             first => {
                 let is_ordinary = matches!(
                     (self.form, first),
@@ -193,7 +213,46 @@ fn is_within(number: &[u8], scale: usize, limits: RangeInclusive<i64>) -> bool {
     plain::units(number, scale).is_some_and(|units| limits.contains(&units))
 }
 
+impl Items {
+    /// The end of the list that begins at `start`, if it has only such items.
+    #[inline(never)]
+    fn end_of_list(self, json: &[u8], start: usize) -> Option<usize> {
+        let mut at = start + 1;
+        if json.get(at) != Some(&b']') {
+            at = self.end_of_item(json, at)?;
+            while json.get(at) == Some(&b',') {
+                at = self.end_of_item(json, at + 1)?;
+            }
+        }
+        (json.get(at) == Some(&b']')).then_some(at + 1)
+    }
+
+    fn end_of_item(self, json: &[u8], start: usize) -> Option<usize> {
+        match self {
+            Self::Text { max_bytes } => {
+                let (end, is_plain) = quick::value(json, start)?;
+                let text = json.get(start..end - 1)?.strip_prefix(b"\"")?;
+                (is_plain && text.len() <= max_bytes && find(text, b'\'').is_none()).then_some(end)
+            }
+            Self::Integers { max_digits } => {
+                let digits = quick::digits(json, start)?;
+                (digits.whole <= max_digits && digits.decimals == 0).then_some(digits.end)
+            }
+        }
+    }
+}
+
 impl Form {
+    fn of_list(item: Scalar) -> Option<Self> {
+        Some(Self::List(match Self::of(item)? {
+            Self::Text { max_bytes } => Items::Text { max_bytes },
+            Self::Exact { safe_digits, .. } => Items::Integers {
+                max_digits: safe_digits,
+            },
+            _ => return None,
+        }))
+    }
+
     fn of(scalar: Scalar) -> Option<Self> {
         let within_i64 = |limit: i128| limit.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
         let exact = |scale, min: i128, max: i128| {
@@ -263,8 +322,14 @@ impl Form {
 }
 
 #[inline(never)]
-fn has_unicode_escape(text: &[u8]) -> bool {
-    text.windows(2).any(|pair| matches!(pair, [b'\\', b'u']))
+fn has_unicode_escape(mut text: &[u8]) -> bool {
+    while let Some([_, letter, rest @ ..]) = find(text, b'\\').and_then(|at| text.get(at..)) {
+        if *letter == b'u' {
+            return true;
+        }
+        text = rest;
+    }
+    false
 }
 
 /// The records that have the fields of an accepted record, and only ordinary values.

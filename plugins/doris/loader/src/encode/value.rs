@@ -35,8 +35,10 @@ impl ValueWriter<'_> {
     /// JSON values that [`ValueWriter::write`] accepts, and whose meaning it leaves to Doris.
     pub(crate) fn ordinary_values(&self, kind: &DorisType) -> OrdinaryValues {
         let only_null = OrdinaryValues::of(&Scalar::Other.into());
-        let TypeShape::Single(scalar) = kind.shape else {
-            return only_null;
+        let scalar = match &kind.shape {
+            TypeShape::Single(scalar) => *scalar,
+            TypeShape::Array(_) => return OrdinaryValues::of(&kind.to_model("").domain),
+            _ => return only_null,
         };
         let mut values = OrdinaryValues::of(&scalar.into());
         if self.spelling.decimal_mark.is_none() {

@@ -69,6 +69,29 @@ fn the_checker_accepts_a_value_that_is_ordinary_for_two_columns_in_both() {
     }
 }
 
+#[test]
+fn the_checker_accepts_an_ordinary_list() {
+    let checker = Checker {
+        is_declared: true,
+        checks_nulls: true,
+        ..Checker::default()
+    };
+    let mut count = 0;
+    for scalar in SCALARS {
+        let item = Column {
+            not_null: true,
+            ..Column::new("element", "", scalar)
+        };
+        let list = Column::new("a", "", Domain::List(item.into()));
+        for written in ordinary(OrdinaryValues::of(&list.domain).without_null()) {
+            let checked = checker.check(&list, &json::value(written).unwrap());
+            assert_eq!(checked, Ok(()), "{written} as a list of {scalar:?}");
+            count += 1;
+        }
+    }
+    assert!(count > 20, "{count}");
+}
+
 fn rejected(validator: &BatchValidator, options: &Options, records: &[String]) -> Vec<u32> {
     let bytes = records.concat();
     let ends = Vec::from_iter(records.iter().scan(0, |end, record| {
