@@ -5,6 +5,7 @@
 //! two messages.
 
 use async_trait::async_trait;
+use weir_formats::short::find;
 use weir_records::schema::Touched;
 use weir_records::source::SourceError;
 use weir_records::step::{Passed, Step, StepInstance};
@@ -41,10 +42,14 @@ impl StepInstance for OpenRowsOfEvents {
         let mut values = ColumnBuilder::default();
         let mut origins = Vec::new();
         for (index, record) in (0..).zip(records.values()) {
-            for row in record.unwrap_or_default().split(|byte| *byte == b'\n') {
-                values.push(record.and(Some(row)));
+            let mut rest = record.unwrap_or_default();
+            while let Some(end) = find(rest, b'\n') {
+                values.push(rest.get(..end));
                 origins.push(index);
+                rest = rest.split_at(end + 1).1;
             }
+            values.push(record.and(Some(rest)));
+            origins.push(index);
         }
         Ok(Passed {
             values: values.finish(),

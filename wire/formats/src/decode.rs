@@ -155,12 +155,12 @@ impl<'a> Datum<'a> {
     }
 
     /// Appends some fields of an object, and returns their places in `out`. A missing field's place
-    /// is empty.
+    /// is empty. The flag says whether each object among them is [compact](changes::Envelope).
     fn pick<const N: usize>(
         self,
         names: [&str; N],
         out: &mut Vec<u8>,
-    ) -> Result<[Range<usize>; N], String> {
+    ) -> Result<([Range<usize>; N], bool), String> {
         let mut places = [const { 0..0 }; N];
         let mut found = |name: &str, place| {
             if let Some(slot) = slot_of(name, &names, &mut places) {
@@ -171,14 +171,17 @@ impl<'a> Datum<'a> {
             Self::Json(text) => (&connect::Type::PLAIN, text),
             Self::Connect(schema, text) => (&schema.root, text),
             Self::Protobuf(message, bytes) => {
-                return message.write_fields(bytes, out, found).map(|()| places);
+                return message
+                    .write_fields(bytes, out, found)
+                    .map(|()| (places, false));
             }
             Self::Avro(schema, bytes) => {
-                return schema.write_fields(bytes, out, found).map(|()| places);
+                let are_compact = schema.write_fields(bytes, out, found)?;
+                return Ok((places, are_compact));
             }
         };
-        if kind.write_fields_in_order(text, out, &mut found).is_some() {
-            return Ok(places);
+        if let Some(are_compact) = kind.write_fields_in_order(text, out, &mut found) {
+            return Ok((places, are_compact));
         }
         places.fill(0..0);
         for (name, written) in json::members(text)? {
@@ -189,7 +192,7 @@ impl<'a> Datum<'a> {
             kind.field(&name).write(written, out)?;
             *slot = start..out.len();
         }
-        Ok(places)
+        Ok((places, false))
     }
 }
 

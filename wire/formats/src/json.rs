@@ -11,9 +11,9 @@ use std::ops::Range;
 use serde::de::IgnoredAny;
 
 pub use crate::search::plain_text;
-use crate::short::{append, find, is_same};
+use crate::short::{append, find, is_ascii, is_same};
 use crate::{Value, plain, search};
-pub use cursor::Cursor;
+pub use cursor::{Cursor, valid_items, valid_members};
 pub use layout::{Layout, range_in};
 
 /// How many levels of objects and lists a field can reach into.
@@ -122,6 +122,9 @@ pub(crate) fn scan_object<'a>(
 
 /// Checks that a record is one JSON value.
 pub fn check(record: &[u8], depth: Depth) -> Result<(), String> {
+    if depth == Depth::Any && quick::is_value(record) {
+        return Ok(utf8(record).map(drop)?);
+    }
     scan(record, &[], depth, &mut [], &mut Vec::new()).map(|_| ())
 }
 
@@ -129,7 +132,8 @@ pub fn check(record: &[u8], depth: Depth) -> Result<(), String> {
 /// comes with its value as written, which [`value`] decodes. A name that is not Unicode keeps its
 /// escapes.
 pub fn members(record: &[u8]) -> Result<impl Iterator<Item = (Cow<'_, str>, &str)>, String> {
-    let mut all = Vec::with_capacity(32);
+    // glibc has a quick way for allocations of up to 1 KiB.
+    let mut all = Vec::with_capacity(25);
     let text = utf8(record)?;
     let is_ordinary = quick::members(text, |name, written, _| {
         let start = name.as_ptr().addr() - record.as_ptr().addr();
@@ -515,25 +519,47 @@ pub fn write_line(record: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
 /// Appends a JSON string with the fewest escapes.
 #[inline]
 pub fn write_text(text: &str, out: &mut Vec<u8>) {
-    if !write_unescaped(text.as_bytes(), out) {
-        // Writing text to memory cannot fail.
-        let _ = serde_json::to_writer(out, text);
-    }
+    write_checked_text(text.as_bytes(), out);
 }
 
-/// Appends UTF-8 text as a JSON string. Appends nothing and returns false if it needs an escape.
+/// Like [`write_text`], for bytes. It appends nothing and returns `None` if they are not UTF-8.
+#[inline]
+pub fn write_utf8(text: &[u8], out: &mut Vec<u8>) -> Option<()> {
+    (is_ascii(text) || utf8(text).is_ok()).then(|| write_checked_text(text, out))
+}
+
+/// `text` must be UTF-8.
 #[inline(always)]
-pub(crate) fn write_unescaped(text: &[u8], out: &mut Vec<u8>) -> bool {
-    let start = out.len();
+fn write_checked_text(text: &[u8], out: &mut Vec<u8>) {
     out.push(b'"');
+    let start = out.len();
     append(out, text);
     // In its new place, a short text has enough bytes before it for a search in one step.
-    if plain_text(out, start + 1) == out.len() {
-        out.push(b'"');
-        return true;
+    let end = plain_text(out, start);
+    if end < out.len() {
+        out.truncate(end);
+        write_with_escapes(text.split_at(end - start).1, out);
     }
-    out.truncate(start);
-    false
+    out.push(b'"');
+}
+
+/// Appends the end of a text, which begins with a character that needs an escape.
+#[inline(never)]
+fn write_with_escapes(mut text: &[u8], out: &mut Vec<u8>) {
+    while let [special, rest @ ..] = text {
+        match special {
+            b'"' | b'\\' => out.extend_from_slice(&[b'\\', *special]),
+            b'\n' => out.extend_from_slice(br"\n"),
+            b'\r' => out.extend_from_slice(br"\r"),
+            b'\t' => out.extend_from_slice(br"\t"),
+            0x08 => out.extend_from_slice(br"\b"),
+            0x0c => out.extend_from_slice(br"\f"),
+            control => out.extend_from_slice(format!("\\u{control:04x}").as_bytes()),
+        }
+        let (plain, rest) = rest.split_at(plain_text(rest, 0));
+        append(out, plain);
+        text = rest;
+    }
 }
 
 /// Appends valid JSON without its white space.

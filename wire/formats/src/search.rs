@@ -105,16 +105,21 @@ impl Class {
         use fearless_simd::prelude::*;
         use fearless_simd::{Level, dispatch, u8x16};
 
-        dispatch!(Level::baseline(), simd => {
-            let vector = u8x16::from_slice(simd, bytes);
-            let bits = match self {
-                Self::Byte(wanted) => vector.simd_eq(wanted).to_bitmask(),
+        // Each `dispatch!` becomes a function, which the compiler inlines only if it is small.
+        let bits = match self {
+            Self::Byte(wanted) => dispatch!(Level::baseline(), simd => {
+                u8x16::from_slice(simd, bytes).simd_eq(wanted).to_bitmask()
+            }),
+            Self::Escaped => dispatch!(Level::baseline(), simd => {
+                let vector = u8x16::from_slice(simd, bytes);
                 // The flipped bit moves the quote right behind the control characters.
-                Self::Escaped => ((vector ^ 2).simd_le(b' ') | vector.simd_eq(b'\\')).to_bitmask(),
-                Self::NoDigit => (vector ^ b'0').simd_le(9).to_bitmask() ^ 0xffff,
-            };
-            bits as u32
-        })
+                ((vector ^ 2).simd_le(b' ') | vector.simd_eq(b'\\')).to_bitmask()
+            }),
+            Self::NoDigit => dispatch!(Level::baseline(), simd => {
+                (u8x16::from_slice(simd, bytes) ^ b'0').simd_le(9).to_bitmask() ^ 0xffff
+            }),
+        };
+        bits as u32
     }
 }
 

@@ -160,13 +160,14 @@ impl Schema {
         Reader::read_all(self, bytes, out, |reader| reader.value(&self.root))
     }
 
-    /// Appends the values of a record's fields, and reports the name and the place of each.
+    /// Appends the values of a record's fields, and reports the name and the place of each. Returns
+    /// whether each object among these values is [compact](crate::decode::changes::Envelope).
     pub(super) fn write_fields(
         &self,
         bytes: &[u8],
         out: &mut Vec<u8>,
         found: impl FnMut(&str, Range<usize>),
-    ) -> Result<(), String> {
+    ) -> Result<bool, String> {
         let Node::Record(fields) = self.bare(&self.root) else {
             return Err(NO_RECORD.to_owned());
         };

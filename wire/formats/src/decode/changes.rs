@@ -74,6 +74,9 @@ pub struct Envelope<'a> {
     pub op: Option<&'a [u8]>,
     /// Only with [`Shaping::reads_source`].
     pub source: Option<&'a [u8]>,
+    /// Whether the row is known to be *compact*: it has no white space around its members, and its
+    /// names have the fewest escapes. A search for `"name":` then shows that it lacks a field.
+    pub is_compact: bool,
 }
 
 /// Reads events, and keeps its buffers between them.
@@ -145,9 +148,8 @@ impl Rows {
                     "after",
                     if shaping.reads_source { "source" } else { "op" },
                 ];
-                let [op, objects @ ..] = value
-                    .pick(names, &mut self.value)?
-                    .map(|place| self.value.get(place));
+                let (places, is_compact) = value.pick(names, &mut self.value)?;
+                let [op, objects @ ..] = places.map(|place| self.value.get(place));
                 let [before, after, source] =
                     objects.map(|object| object.filter(|object| object.starts_with(b"{")));
                 let image = match op.unwrap_or_default() {
@@ -156,7 +158,13 @@ impl Rows {
                     br#""t""# => return Ok(Change::Truncate),
                     _ => return Err(no_event(value).into()),
                 };
-                match (image, Envelope { before, op, source }) {
+                let envelope = Envelope {
+                    before,
+                    op,
+                    source,
+                    is_compact,
+                };
+                match (image, envelope) {
                     (Some(image), envelope) if !shaping.whole_key => {
                         return Ok(shaping.write_image(image, envelope, out)?);
                     }
@@ -189,7 +197,9 @@ impl Rows {
 /// The JSON of the field `source` in one of Debezium's events. It is empty if there is none.
 pub fn source_of(event: Datum<'_>) -> Vec<u8> {
     let mut picked = Vec::new();
-    let place = event.pick(["source"], &mut picked).map(|[place]| place);
+    let place = event
+        .pick(["source"], &mut picked)
+        .map(|([place], _)| place);
     let source = place.ok().and_then(|place| picked.get(place));
     source.unwrap_or_default().to_vec()
 }
@@ -220,7 +230,7 @@ fn key_members<'a>(key: &'a [u8], key_field: Option<&'a str>) -> Result<Members<
 fn no_event(value: Datum<'_>) -> String {
     let why = match value
         .pick(["op", "payload"], &mut Vec::new())
-        .map(|places| places.map(|place| !place.is_empty()))
+        .map(|(places, _)| places.map(|place| !place.is_empty()))
     {
         Ok([true, _]) => {
             "its `op` is not `c`, `r`, `u`, `d` or `t`, or its `after` is not an object"

@@ -26,9 +26,6 @@ const SCHEMA_BYTES_KEPT: usize = 16 * 1024 * 1024;
 pub struct Schemas {
     /// Sorted by their text.
     known: Vec<Schema>,
-    /// The length of the start that all their texts share. The schemas of tables with the same
-    /// columns share thousands of bytes.
-    shared_bytes: usize,
     bytes: Bytes,
 }
 
@@ -106,24 +103,12 @@ impl Schemas {
     /// record with a third field is refused on this way, too.
     fn find<'a>(&self, record: &'a [u8]) -> Option<(usize, &'a [u8])> {
         let rest = record.strip_prefix(br#"{"schema":"#)?;
-        let shared = self
-            .known
-            .first()?
-            .text
-            .as_bytes()
-            .get(..self.shared_bytes)?;
-        let rest = rest.strip_prefix(shared)?;
         let mut low = 0;
         let mut high = self.known.len();
         // The standard library's search would compare the matching text, which is long, twice.
         while low < high {
             let middle = low.midpoint(high);
-            let text = self
-                .known
-                .get(middle)?
-                .text
-                .as_bytes()
-                .get(shared.len()..)?;
+            let text = self.known.get(middle)?.text.as_bytes();
             let (start, behind) = rest.split_at(text.len().min(rest.len()));
             match text.cmp(start) {
                 Ordering::Less => low = middle + 1,
@@ -159,10 +144,6 @@ impl Schemas {
             index = 0;
         }
         self.known.insert(index, schema);
-        if let Some((first, last)) = self.known.first().zip(self.known.last()) {
-            let pairs = first.text.bytes().zip(last.text.bytes());
-            self.shared_bytes = pairs.take_while(|(one, other)| one == other).count();
-        }
         Ok(index)
     }
 }
@@ -296,7 +277,7 @@ impl Type {
                 out.extend_from_slice(written.as_bytes())
             }
             Kind::Hex => Bytes::Hex.write(&bytes(written)?, out),
-            Kind::Document => scalar::write_document(&string(written)?, out),
+            Kind::Document => scalar::write_quoted_document(written, out).ok_or_else(misfit)?,
             Kind::Temporal(temporal) => temporal.write(number(written)?, out),
             // As written with `decimal.format=NUMERIC`.
             Kind::Decimal(_) if is_number() => write_numeric(written, out)?,

@@ -115,13 +115,12 @@ impl Meaning {
 
     #[inline]
     fn write_meant(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
-        let text = || json::utf8(value).map_err(|_| "its text is not UTF-8");
         let wrong_length = |_| "its value has the wrong length";
         match self {
-            Self::Text if short::is_ascii(value) && json::write_unescaped(value, out) => {}
-            Self::Text => json::write_text(text()?, out),
             Self::Document if super::checked_json(value).is_ok() => json::write_compact(value, out),
-            Self::Document => json::write_text(text()?, out),
+            Self::Text | Self::Document => {
+                json::write_utf8(value, out).ok_or("its text is not UTF-8")?
+            }
             Self::Decimal(_, scale) => scalar::write_decimal(value, scale.into(), out)?,
             Self::Uuid => json::write_text(
                 &crate::spell_uuid(u128::from_be_bytes(value.try_into().map_err(wrong_length)?)),

@@ -2,7 +2,7 @@
 
 use data_encoding::{BASE64, HEXUPPER};
 
-use crate::json;
+use crate::json::{self, quick};
 
 /// The name of Kafka Connect's decimals. Their schema has the parameter `scale`.
 pub(super) const DECIMAL: &str = "org.apache.kafka.connect.data.Decimal";
@@ -62,6 +62,19 @@ pub(super) fn write_document(text: &str, out: &mut Vec<u8>) {
         Ok(document) => out.extend_from_slice(document.as_bytes()),
         Err(_) => json::write_text(text, out),
     }
+}
+
+/// Like [`write_document`], for a valid JSON value that should be a string. It appends nothing and
+/// returns `None` for any other value, and for text that is not Unicode.
+pub(super) fn write_quoted_document(written: &str, out: &mut Vec<u8>) -> Option<()> {
+    let inside = written.strip_prefix('"')?.strip_suffix('"')?;
+    let start = out.len();
+    let end = quick::unescape(inside.as_bytes(), out).and_then(|()| quick::value(out, start));
+    if end.is_none_or(|(end, _)| end < out.len()) {
+        out.truncate(start);
+        write_document(&json::unescape(written.as_bytes())?, out);
+    }
+    Some(())
 }
 
 /// Appends a string without an exponent. `unscaled` is big-endian two's complement.

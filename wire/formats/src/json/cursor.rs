@@ -117,6 +117,32 @@ impl<'a> Cursor<'a> {
     }
 }
 
+/// The members of an object that is known to be valid, as [`members`](super::members) gives them.
+/// It reads only as far as the caller does. Any other value has no members.
+pub fn valid_members(object: &str) -> impl Iterator<Item = (Cow<'_, str>, &str)> {
+    parts(object, *b"{}", |it| Some((it.name()?, it.value()?.0)))
+}
+
+/// The items of a list that is known to be valid, as they are written. Any other value has none.
+pub fn valid_items(list: &str) -> impl Iterator<Item = &str> {
+    parts(list, *b"[]", |it| Some(it.value()?.0))
+}
+
+/// Calls `read` for each member or item between the brackets.
+fn parts<'a, T>(
+    text: &'a str,
+    [opening, closing]: [u8; 2],
+    read: impl Fn(&mut Cursor<'a>) -> Option<T>,
+) -> impl Iterator<Item = T> {
+    let mut cursor = Cursor::new(text);
+    let mut has_more = cursor.peek() == Some(opening);
+    cursor.enter();
+    std::iter::from_fn(move || {
+        has_more = has_more && cursor.has_more(closing)?;
+        has_more.then(|| read(&mut cursor))?
+    })
+}
+
 #[cold]
 fn unescaped(quoted: &str) -> Cow<'_, str> {
     unescape(quoted.as_bytes()).map_or(Cow::Borrowed(quoted), Cow::Owned)

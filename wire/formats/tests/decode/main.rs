@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
+mod binlog;
 mod choices;
 mod columns;
 mod damaged;
@@ -14,7 +15,9 @@ mod spellings;
 
 use std::path::{Path, PathBuf};
 
+use weir_formats::decode::changes::Envelope;
 use weir_formats::decode::{Datum, avro, connect};
+use weir_formats::json::{self, MemberEdit};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -25,6 +28,18 @@ fn text(datum: Datum<'_>) -> Result<String, String> {
     datum
         .write(&mut out)
         .map(|()| String::from_utf8(out).unwrap())
+}
+
+/// Fails if a row is said to be compact, but changes when its members are written again.
+fn assert_compact(row: &[u8], envelope: Envelope<'_>) {
+    let mut again = Vec::new();
+    json::write_open_object(row, &mut again, |_| MemberEdit::Keep).unwrap();
+    again.push(b'}');
+    assert!(
+        !envelope.is_compact || again == row,
+        "{}",
+        row.escape_ascii()
+    );
 }
 
 fn from_avro(schema: impl ToString, bytes: &[u8]) -> Result<String, String> {

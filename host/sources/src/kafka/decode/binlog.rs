@@ -1,14 +1,13 @@
 //! Makes one line of plain JSON of each row that a message of Canal or Maxwell changes.
 
 use weir_formats::decode::MAX_OUTPUT_BYTES;
-use weir_formats::decode::changes::Envelope;
 use weir_formats::decode::changes::binlog::Event;
 use weir_kafka::batch::Record;
 use weir_records::schema::Wanted;
 
 use super::convert::{Converter, Refusal};
 use super::metadata::Origin;
-use super::tables::SourceTable;
+use super::tables::EventSource;
 use crate::kafka::position::KafkaPosition;
 
 const NO_VALUE: &str = "it has no value, which neither Canal nor Maxwell writes; to drop such \
@@ -33,10 +32,11 @@ impl Converter<'_> {
         };
         messages.rules = self.reading.rules();
         let message = messages.read(value, record.key.unwrap_or_default())?;
-        let table = SourceTable::of(&message.source);
+        let source = EventSource::of(&message.source);
+        let table = source.to_table();
         let changes = match &message.event {
             Event::Rows(changes) => changes,
-            Event::Truncate => return Err(context.truncate(place, version, &message.source)),
+            Event::Truncate => return Err(context.truncate(place, version, table)),
             Event::Statement(sql) if context.is_first_read() => {
                 decoder.gaps.note_statement(place, sql, &table.database);
                 return Err(Refusal::Skip(None));
@@ -45,9 +45,7 @@ impl Converter<'_> {
             Event::Other if context.is_first_read() => {
                 let routed = self.config.routing.as_ref().map(|_| &table.name);
                 let name = routed.unwrap_or(&place.partition.topic);
-                decoder
-                    .snapshots
-                    .note(name, &message.source, record.timestamp);
+                decoder.snapshots.note(name, &source, record.timestamp);
                 return Err(Refusal::Skip(None));
             }
             Event::Statement(_) | Event::Other => return Err(Refusal::Skip(None)),
@@ -58,7 +56,7 @@ impl Converter<'_> {
         {
             return Err(Refusal::Skip(None));
         }
-        context.note_source(place, &message.source, record.timestamp)?;
+        context.note_source(place, &source, record.timestamp)?;
         if decoder
             .describes
             .get()
@@ -68,18 +66,12 @@ impl Converter<'_> {
         }
         out.clear();
         let mut rows = 0;
-        changes.write(&buffers.shaping, |row, op| {
+        let columns = changes.write(&buffers.shaping, |row, envelope| {
+            let version = version.map(|first| first.saturating_add(rows));
             let origin = Origin {
-                record,
-                partition: &place.partition,
-                version: version.map(|first| first.saturating_add(rows)),
-                envelope: Envelope {
-                    before: None,
-                    op: Some(op),
-                    source: Some(&message.source),
-                },
-                key: None,
-                record_name: None,
+                envelope,
+                source,
+                ..Origin::new(record, &place.partition, version)
             };
             decoder
                 .add_fields(row, &origin, &mut buffers.row)
@@ -96,9 +88,12 @@ impl Converter<'_> {
         if context.is_first_read() {
             // An update of a key gives two rows.
             let has_changed_key = rows as usize > changes.count();
-            decoder
-                .gaps
-                .note_rows(&decoder.traps, place, table, (changes, has_changed_key));
+            decoder.gaps.note_rows(
+                &decoder.traps,
+                place,
+                table,
+                (changes, columns, has_changed_key),
+            );
         }
         if rows == 0 {
             return Err(Refusal::Skip(None));

@@ -14,7 +14,7 @@ use super::halt::{self, Halt};
 use super::metadata::Origin;
 use super::registry::Registry;
 use super::remarks::{self, Remarked};
-use super::tables::{SourceTable, source_of_tombstone};
+use super::tables::{EventSource, SourceTable, source_of_tombstone};
 use super::unpack::{Encoding, Lookup, Unpacker};
 use super::{Decoder, Problem};
 use crate::kafka::codes;
@@ -221,11 +221,12 @@ impl<'a> Converter<'a> {
             keys.write_key(record, encoding, decoder, key)?;
             of_tombstone = Some(source_of_tombstone(key, key_schema.as_deref(), topic));
         }
+        let of_tombstone = of_tombstone.as_deref().map(EventSource::of);
         let follows_its_delete = last_delete.take().is_some_and(|delete| {
             value.is_none()
                 && delete.offset + 1 == record.offset
                 && record.key == Some(delete.key.as_slice())
-                && delete.table == of_tombstone.as_deref().map(|it| SourceTable::of(it).name)
+                && delete.table.as_deref() == of_tombstone.map(|it| it.table_name()).as_deref()
         });
         match decoder.describes.get().copied().unwrap_or_default() {
             Wanted::Nothing => {}
@@ -263,14 +264,17 @@ impl<'a> Converter<'a> {
                 .map_or(Ok(()), |value| value.write(out))
                 .map(|()| Change::Row(Envelope::default()))?,
         };
-        let mut envelope = match change {
+        let envelope = match change {
             Change::Row(envelope) => envelope,
             Change::Truncate => {
                 let source = value.map(source_of).unwrap_or_default();
-                return Err(context.truncate(place, version, &source));
+                let table = EventSource::of(&source).to_table();
+                return Err(context.truncate(place, version, table));
             }
             Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
         };
+        let own_source = envelope.source.map(EventSource::of);
+        let source = own_source.or(of_tombstone).unwrap_or_default();
         let routing = config.routing.as_ref();
         if config.has_only_copies
             && routing.is_none_or(|it| it.is_by_table)
@@ -280,12 +284,11 @@ impl<'a> Converter<'a> {
             *last_delete = record.key.map(|key| Delete {
                 offset: record.offset,
                 key: key.to_vec(),
-                table: routing.map(|_| SourceTable::of(envelope.source.unwrap_or_default()).name),
+                table: routing.map(|_| source.table_name().into_owned()),
             });
         }
-        match envelope.source {
-            Some(source) => context.note_source(place, source, record.timestamp)?,
-            None => envelope.source = of_tombstone.as_deref(),
+        if own_source.is_some() {
+            context.note_source(place, &source, record.timestamp)?;
         }
         if let Some(value) = value.filter(|_| reading == Reading::First && envelope.op.is_some()) {
             // The keys of a topic have one shape, so a sample is enough.
@@ -308,13 +311,9 @@ impl<'a> Converter<'a> {
                 .before
                 .filter(|_| record.key.is_none() && !envelope.is_delete())
             {
-                let table = envelope
-                    .source
-                    .map(|it| SourceTable::of(it).name)
-                    .unwrap_or_default();
                 decoder.gaps.note_keyless_update(
                     &decoder.traps,
-                    table,
+                    source.table_name().into_owned(),
                     &config.copy_key,
                     [before, out],
                 );
@@ -352,6 +351,7 @@ impl<'a> Converter<'a> {
                     partition: &place.partition,
                     version,
                     envelope,
+                    source,
                     key,
                     record_name,
                 },
@@ -380,7 +380,7 @@ impl EventContext<'_> {
     pub(super) fn note_source(
         self,
         place: &KafkaPosition,
-        source: &[u8],
+        source: &EventSource<'_>,
         timestamp: i64,
     ) -> Result<(), Refusal> {
         if self.reading != Reading::First {
@@ -397,7 +397,7 @@ impl EventContext<'_> {
             }
             return Ok(());
         };
-        let table = SourceTable::of(source);
+        let table = source.to_table();
         snapshots.note(&table.name, source, timestamp);
         if !routing.is_by_table || routing.skipped.contains(&table.name) {
             return Ok(());
@@ -408,14 +408,13 @@ impl EventContext<'_> {
             .map_err(Refusal::Halt)
     }
 
-    /// What becomes of a truncate whose field `source` has this JSON.
+    /// What becomes of a truncate of this table.
     pub(super) fn truncate(
         self,
         place: &KafkaPosition,
         version: Option<i64>,
-        source: &[u8],
+        table: SourceTable,
     ) -> Refusal {
-        let table = SourceTable::of(source);
         let mut routing = self.config.routing.iter();
         if routing.any(|it| it.skipped.contains(&table.name))
             || matches!(self.reading, Reading::Replay(_))

@@ -9,7 +9,7 @@ use weir_formats::json;
 use weir_records::migration::CopyMark;
 
 use super::statements::RowEffect;
-use super::tables::SourceTable;
+use super::tables::{EventSource, SourceTable};
 use super::traps::Traps;
 use crate::kafka::position::KafkaPosition;
 use crate::tasks::lock;
@@ -81,13 +81,14 @@ impl Gaps {
         }
     }
 
-    /// Notes the rows of a message of Canal or Maxwell.
+    /// Notes the rows of a message of Canal or Maxwell. `columns` is the number of columns in its
+    /// first row, unless it deletes rows.
     pub(super) fn note_rows(
         &self,
         traps: &Traps,
         place: &KafkaPosition,
         table: SourceTable,
-        (changes, has_changed_key): (&RowChanges<'_>, bool),
+        (changes, columns, has_changed_key): (&RowChanges<'_>, Option<usize>, bool),
     ) {
         let topic = &place.partition.topic;
         let name = table.name.clone();
@@ -98,7 +99,7 @@ impl Gaps {
         let seen = tables
             .entry([topic.clone(), table.database, table.name])
             .or_default();
-        if let Some(columns) = changes.columns()
+        if let Some(columns) = columns
             && columns < std::mem::replace(&mut seen.columns, columns)
             && changes.is_update()
         {
@@ -133,13 +134,13 @@ impl Gaps {
         }
     }
 
-    /// Asks a question if two tables share a topic. `source` is the JSON of an event's field of that name.
+    /// Asks a question if two tables share a topic.
     #[inline]
-    pub(super) fn note_table_of_topic(&self, traps: &Traps, topic: &str, source: &[u8]) {
-        if !may_be_shared(topic) || (source.is_ascii() && !source.contains(&b'$')) {
+    pub(super) fn note_table_of_topic(&self, traps: &Traps, topic: &str, source: &EventSource<'_>) {
+        if !may_be_shared(topic) {
             return;
         }
-        let name = SourceTable::of(source).name;
+        let name = source.table_name();
         let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
         if name.chars().all(is_allowed) {
             return;
@@ -147,7 +148,7 @@ impl Gaps {
         let mut misspelled = lock(&self.misspelled);
         let first = misspelled
             .entry(topic.to_owned())
-            .or_insert_with(|| name.clone());
+            .or_insert_with(|| name.to_string());
         if *first != name {
             let message = format!(
                 "topic {topic} has the tables {first:?} and {name:?}, whose rows would replace each \

@@ -8,6 +8,7 @@ use std::sync::Once;
 use std::time::{Duration, UNIX_EPOCH};
 
 use data_encoding::BASE64;
+use memchr::memmem::Finder;
 use serde::Serialize;
 use weir_formats::csv;
 use weir_formats::decode::changes::Envelope;
@@ -15,6 +16,7 @@ use weir_formats::json::{self, MemberEdit};
 use weir_kafka::Partition;
 use weir_kafka::batch::Record;
 
+use super::tables::EventSource;
 use super::traps::Traps;
 use crate::kafka::config::metadata::{MetadataConfig, MetadataValue, Spelling};
 
@@ -27,6 +29,7 @@ pub(crate) struct Origin<'a> {
     pub(crate) partition: &'a Partition,
     pub(crate) version: Option<i64>,
     pub(crate) envelope: Envelope<'a>,
+    pub(crate) source: EventSource<'a>,
     /// The key as JSON, if it is decoded.
     pub(crate) key: Option<&'a [u8]>,
     pub(crate) record_name: Option<&'a str>,
@@ -50,23 +53,45 @@ pub(crate) struct Fields(Vec<Field>);
 #[derive(Debug)]
 struct Field {
     name: String,
+    /// Searches for the name as compact JSON has it, with its quotes and its colon.
+    label: Finder<'static>,
     part: MetadataValue,
     clash: Once,
 }
 
+impl<'a> Origin<'a> {
+    /// Of a record that is neither a change nor decoded with a schema.
+    pub(crate) fn new(
+        record: &'a Record<'a>,
+        partition: &'a Partition,
+        version: Option<i64>,
+    ) -> Self {
+        Self {
+            record,
+            partition,
+            version,
+            envelope: Envelope::default(),
+            source: EventSource::default(),
+            key: None,
+            record_name: None,
+        }
+    }
+}
+
 impl Fields {
     pub(crate) fn new(config: &MetadataConfig) -> Self {
-        Self(
-            config
-                .parts()
-                .into_iter()
-                .map(|(name, part)| Field {
-                    name: name.clone(),
-                    part,
-                    clash: Once::new(),
-                })
-                .collect(),
-        )
+        let field = |(name, part): (&String, _)| {
+            let mut label = Vec::new();
+            json::write_text(name, &mut label);
+            label.push(b':');
+            Field {
+                name: name.clone(),
+                label: Finder::new(&label).into_owned(),
+                part,
+                clash: Once::new(),
+            }
+        };
+        Self(config.parts().into_iter().map(field).collect())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -102,8 +127,14 @@ impl Fields {
             });
             MemberEdit::Remove
         };
-        json::write_open_object(value, out, edit)
-            .map_err(|why| format!("`metadata` cannot add fields to the value: {why}"))?;
+        let lacks = |field: &Field| field.label.find(value).is_none();
+        match value.strip_suffix(b"}") {
+            Some(open) if origin.envelope.is_compact && fields().all(lacks) => {
+                out.extend_from_slice(open);
+            }
+            _ => json::write_open_object(value, out, edit)
+                .map_err(|why| format!("`metadata` cannot add fields to the value: {why}"))?,
+        }
         for Field { name, part, .. } in fields() {
             json::write_name(name, out);
             match part.of(origin)? {
@@ -150,15 +181,10 @@ impl MetadataValue {
             partition,
             version,
             envelope,
+            source,
             key,
             record_name,
         } = *origin;
-        let of_source = |names: &[&str]| {
-            json::members(envelope.source?)
-                .ok()?
-                .find(|(name, _)| names.contains(&&**name))
-                .map(|(_, written)| written)
-        };
         let json = |written: Option<&'a [u8]>| written.map_or(Value::Text(None), Value::Json);
         Ok(match self {
             Self::Topic => Value::Text(Some(partition.topic.as_str().into())),
@@ -177,13 +203,9 @@ impl MetadataValue {
             Self::RecordName => Value::Text(record_name.map(Into::into)),
             Self::Before => json(envelope.before),
             Self::Op => json(envelope.op),
-            Self::SourceTable => json(of_source(&["table", "collection"]).map(str::as_bytes)),
-            Self::SourceSchema => json(
-                of_source(&["schema"])
-                    .or_else(|| of_source(&["db"]))
-                    .map(str::as_bytes),
-            ),
-            Self::SourceTime => time(of_source(&["ts_ms"]).and_then(|millis| millis.parse().ok())),
+            Self::SourceTable => json(source.table.map(str::as_bytes)),
+            Self::SourceSchema => json(source.schema.or(source.database).map(str::as_bytes)),
+            Self::SourceTime => time(source.time.and_then(|millis| millis.parse().ok())),
             Self::Version => version.map_or(Value::Text(None), Value::Number),
             Self::Headers(spelling) => {
                 let spell = |(name, value)| {

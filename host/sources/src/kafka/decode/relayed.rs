@@ -176,14 +176,7 @@ impl BatchDecoder {
             }
             scratch
         } else {
-            let origin = Origin {
-                record,
-                partition: &place.partition,
-                version: place.version,
-                envelope: Default::default(),
-                key: None,
-                record_name: None,
-            };
+            let origin = Origin::new(record, &place.partition, place.version);
             decoder
                 .rewrite(record.value.unwrap_or_default(), &origin, scratch)
                 .map_err(Refusal::Bad)?

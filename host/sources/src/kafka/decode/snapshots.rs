@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
-use weir_formats::json;
 use weir_records::migration::SnapshotRows;
 
+use super::tables::EventSource;
 use crate::tasks::lock;
 
 /// The snapshot rows of each topic. The map exists only if the pipeline waits for a snapshot.
@@ -28,14 +28,11 @@ impl Snapshots {
             .unwrap_or_default()
     }
 
-    /// Notes an event whose field `source` has this JSON. An incremental snapshot marks neither of
-    /// its ends, so its rows do not count.
-    pub(super) fn note(&self, topic: &str, source: &[u8], timestamp: i64) {
+    /// Notes an event. An incremental snapshot marks neither of its ends, so its rows do not count.
+    pub(super) fn note(&self, topic: &str, source: &EventSource<'_>, timestamp: i64) {
         let Some(all) = self.0.get() else { return };
-        let mut members = json::members(source).into_iter().flatten();
-        let place = members.find_map(|(name, written)| (name == "snapshot").then_some(written));
         let mut row = SnapshotRows::default();
-        match place.unwrap_or_default().trim_matches('"') {
+        match source.snapshot.unwrap_or_default().trim_matches('"') {
             "first" | "first_in_data_collection" => row.first = Some(timestamp),
             "true" => row.has_others = true,
             "last" | "last_in_data_collection" => row.last = Some(timestamp),

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use serde_json::json;
 use weir_formats::{Value, json};
 use weir_records::source::SourceError;
 
@@ -16,6 +15,17 @@ use crate::tasks::lock;
 
 /// The most tables whose databases are remembered. It lies above any limit of `route.max_tables`.
 const TABLES_KEPT: usize = 20_000;
+
+/// The members of an event's field `source` that Weir uses, each as JSON.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct EventSource<'a> {
+    pub(super) table: Option<&'a str>,
+    pub(super) database: Option<&'a str>,
+    pub(super) schema: Option<&'a str>,
+    /// When the source has made the change, in milliseconds since 1970.
+    pub(super) time: Option<&'a str>,
+    pub(super) snapshot: Option<&'a str>,
+}
 
 /// A table, as the field `source` of an event names it.
 #[derive(Default)]
@@ -31,23 +41,47 @@ pub(crate) struct SourceTable {
 #[derive(Debug, Default)]
 pub(crate) struct Databases(Mutex<BTreeMap<String, String>>);
 
-impl SourceTable {
-    pub(crate) fn of(source: &[u8]) -> Self {
-        let mut table = Self::default();
-        for (name, written) in json::members(source).into_iter().flatten() {
-            let text = || match json::value(written) {
-                Some(Value::Text(text)) => text,
-                _ => Cow::default(),
+impl<'a> EventSource<'a> {
+    /// `source` must be valid JSON, or empty.
+    pub(super) fn of(source: &'a [u8]) -> Self {
+        let mut found = Self::default();
+        for (name, written) in json::valid_members(json::utf8(source).unwrap_or_default()) {
+            let member = match &*name {
+                "table" | "collection" => &mut found.table,
+                "db" => &mut found.database,
+                "schema" => &mut found.schema,
+                "ts_ms" => &mut found.time,
+                "snapshot" => &mut found.snapshot,
+                _ => continue,
             };
-            match &*name {
-                "table" | "collection" => table.name = text().into_owned(),
-                "db" => table.database.insert_str(0, &text()),
-                "ts_ms" => table.time = written.parse().ok(),
-                "schema" if written != "null" => table.database.extend([".", &text()]),
-                _ => {}
-            }
+            member.get_or_insert(written);
         }
-        table
+        found
+    }
+
+    /// The table's name, which is empty if the event has none.
+    pub(super) fn table_name(&self) -> Cow<'a, str> {
+        text(self.table)
+    }
+
+    pub(super) fn to_table(self) -> SourceTable {
+        let database = text(self.database);
+        SourceTable {
+            name: self.table_name().into_owned(),
+            database: match self.schema {
+                None | Some("null") => database.into_owned(),
+                schema => [&*database, ".", &text(schema)].concat(),
+            },
+            time: self.time.and_then(|millis| millis.parse().ok()),
+        }
+    }
+}
+
+/// The text of a JSON string. It is empty for any other value.
+fn text(written: Option<&str>) -> Cow<'_, str> {
+    match written.and_then(json::value) {
+        Some(Value::Text(text)) => text,
+        _ => Cow::default(),
     }
 }
 
@@ -96,9 +130,13 @@ pub(super) fn source_of_tombstone(key: &[u8], key_schema: Option<&str>, topic: &
     let in_key = in_key.and_then(|(_, written)| json::unescape(written.as_bytes()));
     let in_schema = key_schema.and_then(|name| name.strip_suffix(".Key"));
     let original = in_key.as_deref().or(in_schema).unwrap_or(topic);
-    let source = match *Vec::from_iter(original.rsplitn(3, '.')) {
-        [table, schema, _prefix] => json!({ "schema": schema, "table": table }),
-        _ => json!({}),
-    };
-    source.to_string().into_bytes()
+    let mut source = vec![b'{'];
+    if let [table, schema, _prefix] = *Vec::from_iter(original.rsplitn(3, '.')) {
+        for (name, text) in [("schema", schema), ("table", table)] {
+            json::write_name(name, &mut source);
+            json::write_text(text, &mut source);
+        }
+    }
+    source.push(b'}');
+    source
 }

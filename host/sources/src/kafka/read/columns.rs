@@ -192,14 +192,7 @@ impl<'a> Columns<'a> {
     fn add_rewritten(&mut self, record: &Record<'_>, place: &mut KafkaPosition) -> Added {
         let mut scratch = std::mem::take(&mut self.scratch);
         let mut version = self.decoder.version(record, place);
-        let origin = Origin {
-            record,
-            partition: &place.partition,
-            version,
-            envelope: Default::default(),
-            key: None,
-            record_name: None,
-        };
+        let origin = Origin::new(record, &place.partition, version);
         let rewritten = match &mut self.converter {
             Some(converter) => {
                 converter

@@ -77,6 +77,32 @@ async fn a_delete_and_its_tombstone_become_rows_unless_tombstones_are_skipped() 
 }
 
 #[tokio::test]
+async fn metadata_stops_at_a_column_of_its_name_but_not_at_a_nested_field() {
+    let event = |name: &str, value: Value| {
+        let fields = json!([{ "field": name, "type": "array", "items": { "type": "struct", "fields": [] } }]);
+        let row = json!({ "field": "after", "type": "struct", "fields": fields });
+        let schema =
+            json!({ "type": "struct", "fields": [row, { "field": "op", "type": "string" }] });
+        json!({ "schema": schema, "payload": { "after": { name: value }, "op": "c" } }).to_string()
+    };
+    let read = async |event: String| {
+        let keys =
+            json!({ "format": "connect-json", "changes": "debezium", "metadata": { "op": "v" } });
+        Run::to_end(&cluster_with(&[&[&event]]), keys, &Ledger::default()).await
+    };
+    let nested = read(event("a", json!([{ "v": 1 }]))).await.unwrap();
+    assert_eq!(
+        nested.values(),
+        [r#"{"a":[{"v":1}],"__deleted":false,"v":"c"}"#]
+    );
+    let error = read(event("v", json!([]))).await.err().unwrap();
+    assert!(
+        error.message.contains("would replace the field `v`"),
+        "{error}"
+    );
+}
+
+#[tokio::test]
 async fn a_routed_tombstone_has_the_schema_of_its_delete_only_in_the_same_table() {
     let fields = json!([{ "field": "id", "type": "int32" }, { "field": "n", "type": "int32" }]);
     let row = json!({ "field": "after", "type": "struct", "fields": fields });

@@ -6,10 +6,12 @@ use std::ops::Range;
 use super::{Field, MAX_DEPTH, MAX_EMPTY_VALUES, Meaning, Node, Schema};
 use crate::decode::{MAX_OUTPUT_BYTES, TOO_LARGE, scalar};
 use crate::json;
+use crate::short::append;
 
 type Step<T = ()> = Result<T, &'static str>;
 
 const TOO_SHORT: &str = "it ends too early";
+const NO_UTF8: &str = "a string is not UTF-8";
 
 pub(super) struct Reader<'a> {
     named: &'a [Node],
@@ -17,24 +19,27 @@ pub(super) struct Reader<'a> {
     out: &'a mut Vec<u8>,
     depth: usize,
     empty_values: usize,
+    /// Whether a field of the outermost record has held JSON text, which is copied as it is written.
+    has_outer_document: bool,
 }
 
 impl<'a> Reader<'a> {
     /// Fails unless `read` takes all bytes.
-    pub(super) fn read_all(
+    pub(super) fn read_all<T>(
         schema: &'a Schema,
         bytes: &'a [u8],
         out: &'a mut Vec<u8>,
-        read: impl FnOnce(&mut Self) -> Step,
-    ) -> Result<(), String> {
+        read: impl FnOnce(&mut Self) -> Step<T>,
+    ) -> Result<T, String> {
         let mut reader = Self {
             named: &schema.named,
             input: Input(bytes),
             out,
             depth: 0,
             empty_values: 0,
+            has_outer_document: false,
         };
-        let read = read(&mut reader).and_then(|()| reader.input.end());
+        let read = read(&mut reader).and_then(|read| reader.input.end().and(Ok(read)));
         read.map_err(|why| {
             format!(
                 "its Avro cannot be read after byte {}: {why}",
@@ -43,12 +48,13 @@ impl<'a> Reader<'a> {
         })
     }
 
+    /// See [`Schema::write_fields`].
     pub(super) fn each_field(
         &mut self,
         root: &Node,
         fields: &[Field],
         mut found: impl FnMut(&str, Range<usize>),
-    ) -> Step {
+    ) -> Step<bool> {
         if let Node::Union(branches) = root
             && matches!(self.input.choice(branches)?, None | Some(Node::Null))
         {
@@ -59,7 +65,7 @@ impl<'a> Reader<'a> {
             self.member(node)?;
             found(name, start..self.out.len());
         }
-        Ok(())
+        Ok(!self.has_outer_document)
     }
 
     pub(super) fn value(&mut self, mut node: &Node) -> Step {
@@ -78,14 +84,15 @@ impl<'a> Reader<'a> {
                 [1] => out.extend_from_slice(b"true"),
                 _ => return Err("a boolean is neither 0 nor 1"),
             },
-            Node::Int => out.extend_from_slice(itoa::Buffer::new().format(input.int()?).as_bytes()),
-            Node::Long => {
-                out.extend_from_slice(itoa::Buffer::new().format(input.long()?).as_bytes())
-            }
+            Node::Int => append(out, itoa::Buffer::new().format(input.int()?).as_bytes()),
+            Node::Long => append(out, itoa::Buffer::new().format(input.long()?).as_bytes()),
             Node::Float => scalar::write_float(f32::from_le_bytes(input.array()?), out),
             Node::Double => scalar::write_float(f64::from_le_bytes(input.array()?), out),
-            Node::String(_) => json::write_text(input.string()?, out),
-            Node::Document => scalar::write_document(input.string()?, out),
+            Node::String(_) => json::write_utf8(input.bytes()?, out).ok_or(NO_UTF8)?,
+            Node::Document => {
+                self.has_outer_document |= self.depth == 0;
+                scalar::write_document(input.string()?, out);
+            }
             Node::Temporal(temporal) => temporal.write(input.long()?, out),
             Node::Bytes(None, meaning) => write_bytes(input.bytes()?, *meaning, out)?,
             Node::Bytes(Some(size), meaning) => write_bytes(input.take(*size)?, *meaning, out)?,
@@ -124,7 +131,7 @@ impl<'a> Reader<'a> {
 
     fn fields(&mut self, fields: &[Field]) -> Step {
         fields.iter().try_for_each(|field| {
-            self.out.extend_from_slice(&field.label);
+            append(self.out, &field.label);
             self.member(&field.node)
         })
     }
@@ -207,7 +214,7 @@ struct Input<'a>(&'a [u8]);
 
 impl<'a> Input<'a> {
     /// A zigzag number, seven bits in each byte.
-    #[inline]
+    #[inline(always)]
     fn long(&mut self) -> Step<i64> {
         let mut bits = 0_u64;
         for shift in (0..64).step_by(7) {
@@ -243,7 +250,7 @@ impl<'a> Input<'a> {
 
     #[inline]
     fn string(&mut self) -> Step<&'a str> {
-        json::utf8(self.bytes()?).map_err(|_| "a string is not UTF-8")
+        json::utf8(self.bytes()?).map_err(|_| NO_UTF8)
     }
 
     #[inline]

@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, HashMap};
 use super::mysql_types::MysqlType;
 use super::{DELETE, Envelope, Members, Rules, Shaping, UPDATE};
 use crate::decode::{MAX_OUTPUT_BYTES, TOO_LARGE, describe, quoted};
-use crate::json;
+use crate::json::{self, Layout, quick};
+use crate::short::append;
 use crate::types::{Column, Type};
 
 const CREATE: &[u8] = br#""c""#;
@@ -50,6 +51,8 @@ pub struct Table {
     /// Whether an `ENUM` or a `SET` comes without its labels, so that its values stay numbers.
     pub lacks_labels: bool,
     types: BTreeMap<String, MysqlType>,
+    /// A row with all columns in their order, and no white space.
+    layout: Layout<MysqlType>,
 }
 
 /// One message.
@@ -137,8 +140,8 @@ impl Messages {
         };
         let rows = match self.producer {
             Producer::Canal if fields.data.starts_with('[') => {
-                let mut old = json::items(fields.old.as_bytes()).into_iter().flatten();
-                let rows = json::items(fields.data.as_bytes())?;
+                let mut old = json::valid_items(fields.old);
+                let rows = json::valid_items(fields.data);
                 rows.map(|row| (row, old.next())).collect()
             }
             Producer::Maxwell if fields.data.starts_with('{') => {
@@ -282,6 +285,10 @@ impl Table {
             });
             table.types.insert(name.into_owned(), kind);
         }
+        let typed = |it: &'_ Column| table.types.get(&it.name).cloned();
+        let columns = table.columns.iter();
+        let layout = Layout::of_names(columns.filter_map(|it| Some((&*it.name, typed(it)?))), ",");
+        table.layout = layout;
         table
     }
 }
@@ -297,44 +304,55 @@ impl RowChanges<'_> {
         self.op == UPDATE
     }
 
-    /// The number of columns in the first row, unless the rows are deleted.
-    pub fn columns(&self) -> Option<usize> {
-        let (row, _) = self.rows.first().filter(|_| self.op != DELETE)?;
-        Some(json::members(row.as_bytes()).ok()?.count())
-    }
-
-    /// Calls `take` with each flat row and its operation, in the order in which they apply.
+    /// Calls `take` with each flat row and its envelope, in the order in which they apply. Returns the
+    /// number of columns in the first row, unless the rows are deleted.
     pub fn write<E: From<String>>(
         &self,
         shaping: &Shaping,
-        mut take: impl FnMut(&[u8], &'static [u8]) -> Result<(), E>,
-    ) -> Result<(), E> {
+        mut take: impl FnMut(&[u8], Envelope<'static>) -> Result<(), E>,
+    ) -> Result<Option<usize>, E> {
+        let (mut typed, mut flat) = (Vec::with_capacity(1024), Vec::with_capacity(1024));
         let mut bytes = 0;
-        let mut give = |members: &Members<'_>, op| {
-            let row = self.flat_row(members, op, shaping)?;
-            bytes += row.len();
+        let mut give = |typed: &[u8], op| {
+            let envelope = flatten(typed, op, shaping, &mut flat)?;
+            bytes += flat.len();
             if bytes > MAX_OUTPUT_BYTES {
                 return Err(TOO_LARGE.to_owned().into());
             }
-            take(&row, op)
+            take(&flat, envelope)
         };
+        let mut first_columns = None;
         for (row, old) in &self.rows {
-            let new: Members<'_> = json::members(row.as_bytes())?.collect();
-            if let Some(old) = old.and_then(|old| self.replaced_row(&new, old)) {
-                give(&old, DELETE)?;
+            let old = old.filter(|old| self.op == UPDATE && self.may_change_key(row, old));
+            if old.is_none() && self.write_in_order(row, shaping, &mut typed) == Some(row.len()) {
+                first_columns.get_or_insert(self.table.columns.len());
+            } else {
+                let new: Members<'_> = json::members(row.as_bytes())?.collect();
+                first_columns.get_or_insert(new.len());
+                if let Some(old) = old.and_then(|old| self.replaced_row(&new, old)) {
+                    self.write_typed(&old, shaping, &mut typed);
+                    give(&typed, DELETE)?;
+                }
+                self.write_typed(&new, shaping, &mut typed);
             }
-            give(&new, self.op)?;
+            give(&typed, self.op)?;
         }
-        Ok(())
+        Ok(first_columns.filter(|_| self.op != DELETE))
+    }
+
+    /// False if an update keeps the row's key. It reads both rows only as far as that key.
+    fn may_change_key(&self, new: &str, old: &str) -> bool {
+        let is_changed = |column: &String| {
+            let value_in = |row| Some(json::valid_members(row).find(|(name, _)| name == column)?.1);
+            value_in(old).is_some_and(|before| value_in(new) != Some(before))
+        };
+        self.table.key.is_empty() || self.table.key.iter().any(is_changed)
     }
 
     /// The row before an update, if the new row does not have the same key. Without a known key,
     /// any column may be part of the target's key.
     fn replaced_row<'a>(&self, new: &Members<'a>, old: &'a str) -> Option<Members<'a>> {
-        let old = json::members(old.as_bytes())
-            .ok()
-            .filter(|_| self.op == UPDATE)?;
-        let mut old: BTreeMap<Cow<'_, str>, &str> = old.collect();
+        let mut old = BTreeMap::from_iter(json::valid_members(old));
         let key = &self.table.key;
         let changes_key = |(name, value): &(Cow<'_, str>, &str)| {
             (key.is_empty() || key.iter().any(|it| it == name))
@@ -349,42 +367,72 @@ impl RowChanges<'_> {
         Some(new.iter().map(before).collect())
     }
 
-    /// Writes one row on one line.
-    fn flat_row(
-        &self,
-        members: &Members<'_>,
-        op: &'static [u8],
-        shaping: &Shaping,
-    ) -> Result<Vec<u8>, String> {
-        let mut typed = vec![b'{'];
+    /// Replaces `out` with a row whose values are converted to the types of their columns.
+    fn write_typed(&self, members: &Members<'_>, shaping: &Shaping, out: &mut Vec<u8>) {
+        out.clear();
+        out.push(b'{');
         for (name, written) in members {
-            json::write_name(name, &mut typed);
-            match self.table.types.get(&**name) {
-                kind if shaping.nulls_zero_dates
-                    && written.starts_with("\"0000-00-00")
-                    && kind.is_none_or(|it| matches!(it.kind, Type::Time(..))) =>
-                {
-                    typed.extend_from_slice(b"null");
-                }
-                Some(kind) => kind.write(written, &mut typed),
-                None => typed.extend_from_slice(written.as_bytes()),
-            }
+            json::write_name(name, out);
+            write_value(self.table.types.get(&**name), written, shaping, out);
         }
-        typed.push(b'}');
-        let envelope = Envelope {
-            op: Some(op),
-            ..Envelope::default()
-        };
-        let mut row = Vec::with_capacity(typed.len() + 32);
-        if let super::Change::Incomplete(field) = shaping.write_image(&typed, envelope, &mut row)? {
-            return Err(format!("its field {field} holds Debezium's placeholder"));
+        out.push(b'}');
+    }
+
+    /// Does the same in one pass, for a row that has its table's layout. Returns the end of that
+    /// row. After `None`, `out` is of no use.
+    fn write_in_order(&self, row: &str, shaping: &Shaping, out: &mut Vec<u8>) -> Option<usize> {
+        let bytes = row.as_bytes();
+        let mut copied = 0;
+        out.clear();
+        let end = self.table.layout.walk(bytes, 0, |start, kind| {
+            append(out, bytes.get(copied..start)?);
+            (copied, _) = quick::value(bytes, start)?;
+            write_value(Some(kind), row.get(start..copied)?, shaping, out);
+            Some(copied)
+        })?;
+        append(out, bytes.get(copied..end)?);
+        Some(end)
+    }
+}
+
+/// Appends the value of a column, whose type only Canal names.
+#[inline]
+fn write_value(kind: Option<&MysqlType>, written: &str, shaping: &Shaping, out: &mut Vec<u8>) {
+    match kind {
+        _ if shaping.nulls_zero_dates
+            && written.starts_with("\"0000-00-00")
+            && kind.is_none_or(|it| matches!(it.kind, Type::Time(..))) =>
+        {
+            out.extend_from_slice(b"null");
         }
-        // In JSON, a line break can only be white space.
-        for byte in row.iter_mut().filter(|byte| matches!(byte, b'\n' | b'\r')) {
+        Some(kind) => kind.write(written, out),
+        None => out.extend_from_slice(written.as_bytes()),
+    }
+}
+
+/// Replaces `out` with the change of a typed row, on one line.
+fn flatten(
+    typed: &[u8],
+    op: &'static [u8],
+    shaping: &Shaping,
+    out: &mut Vec<u8>,
+) -> Result<Envelope<'static>, String> {
+    let envelope = Envelope {
+        op: Some(op),
+        is_compact: true,
+        ..Envelope::default()
+    };
+    out.clear();
+    if let super::Change::Incomplete(field) = shaping.write_image(typed, envelope, out)? {
+        return Err(format!("its field {field} holds Debezium's placeholder"));
+    }
+    // In JSON, a line break can only be white space.
+    if memchr::memchr2(b'\n', b'\r', out).is_some() {
+        for byte in out.iter_mut().filter(|byte| matches!(byte, b'\n' | b'\r')) {
             *byte = b' ';
         }
-        Ok(row)
     }
+    Ok(envelope)
 }
 
 /// Spells the columns as `row` does, because Maxwell writes them in lower case in a record key.

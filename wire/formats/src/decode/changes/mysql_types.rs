@@ -4,6 +4,7 @@
 use super::Rules;
 use crate::decode::{Bytes, describe, scalar};
 use crate::json;
+use crate::short::append;
 use crate::types::{Clock, Type};
 
 /// The digits of the largest unsigned 64-bit integer.
@@ -93,15 +94,20 @@ impl MysqlType {
     /// Appends a value of this type, given as the JSON that Canal has written. A value that does
     /// not fit the type stays as it is, so that the sink can reject it.
     pub(super) fn write(&self, written: &str, out: &mut Vec<u8>) {
-        let Some(crate::Value::Text(text)) = json::value(written) else {
-            return out.extend_from_slice(written.as_bytes());
+        let text = match (&self.kind, &self.labels) {
+            (Type::String | Type::Decimal(..), Labels::None) => None,
+            (Type::Json, _) if scalar::write_quoted_document(written, out).is_some() => return,
+            _ => json::value(written),
+        };
+        let Some(crate::Value::Text(text)) = text else {
+            return append(out, written.as_bytes());
         };
         if let Some(labels) = self.labels.of(&text) {
             return json::write_text(&labels, out);
         }
         match self.kind {
             Type::Int | Type::Long | Type::Float | Type::Double if is_number(&text) => {
-                out.extend_from_slice(text.as_bytes());
+                append(out, text.as_bytes());
             }
             // The year 0 is written as 0000, and `ZEROFILL` also adds zeros.
             Type::Int | Type::Long
@@ -110,8 +116,13 @@ impl MysqlType {
             {
                 out.extend_from_slice(number.to_string().as_bytes());
             }
-            Type::Time(Clock::Local, _) => json::write_text(&text.replacen(' ', "T", 1), out),
-            Type::Json => scalar::write_document(&text, out),
+            Type::Time(Clock::Local, _) => {
+                let start = out.len();
+                json::write_text(&text, out);
+                if let Some(space) = out.iter_mut().skip(start).find(|byte| **byte == b' ') {
+                    *space = b'T';
+                }
+            }
             Type::Bytes => {
                 // Canal decodes bytes as ISO 8859-1. Only real text has other characters.
                 let bytes: Result<Vec<u8>, _> = text.chars().map(u8::try_from).collect();
@@ -119,7 +130,7 @@ impl MysqlType {
                 bytes.resize(bytes.len().max(self.padded_bytes), 0);
                 Bytes::Base64.write(&bytes, out);
             }
-            _ => out.extend_from_slice(written.as_bytes()),
+            _ => append(out, written.as_bytes()),
         }
     }
 }
@@ -175,5 +186,5 @@ fn parse_labels(list: &str) -> Vec<String> {
 
 fn is_number(text: &str) -> bool {
     text.starts_with(|first: char| first == '-' || first.is_ascii_digit())
-        && json::check(text.as_bytes(), json::Depth::Any).is_ok()
+        && json::quick::is_value(text.as_bytes())
 }

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use memchr::memmem;
+
 use super::{Change, DELETED, Envelope, Members, Rules, UPDATE, placeholder};
 use crate::decode::quoted;
 use crate::json;
@@ -49,10 +51,14 @@ impl Shaping {
         envelope: Envelope<'a>,
         out: &mut Vec<u8>,
     ) -> Result<Change<'a>, String> {
+        let lacks = |name: &String| {
+            let needs_no_escape = json::plain_text(name.as_bytes(), 0) == name.len();
+            envelope.is_compact && needs_no_escape && memmem::find(image, name.as_bytes()).is_none()
+        };
         match image.split_last() {
             Some((_, open))
                 if !self.lowers_names
-                    && self.omit.is_empty()
+                    && self.omit.iter().all(lacks)
                     && !placeholder::may_be_in(image, self.rules) =>
             {
                 out.extend_from_slice(open.trim_ascii_end());
@@ -116,7 +122,10 @@ impl Shaping {
             out.extend_from_slice(written.as_bytes());
         }
         close(is_delete, out);
-        Ok(Change::Row(envelope))
+        Ok(Change::Row(Envelope {
+            is_compact: true,
+            ..envelope
+        }))
     }
 }
 

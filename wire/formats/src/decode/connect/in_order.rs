@@ -35,25 +35,30 @@ impl Type {
         all_or_nothing(payload, out, |text, out| self.write_at(text, 0, out))
     }
 
-    /// Appends the value of each field of the payload, and reports its name and its place. After
+    /// Appends the value of each field of the payload, and reports its name and its place. Returns
+    /// whether each object among these values is [compact](crate::decode::changes::Envelope). After
     /// `None`, it has appended nothing, and the reported places are of no use.
     pub(in crate::decode) fn write_fields_in_order(
         &self,
         payload: &[u8],
         out: &mut Vec<u8>,
         mut found: impl FnMut(&str, Range<usize>),
-    ) -> Option<()> {
+    ) -> Option<bool> {
         let Kind::Struct { layout, .. } = &self.0 else {
             return None;
         };
+        let mut are_compact = true;
         all_or_nothing(payload, out, |text, out| {
             layout.walk(payload, 0, |at, field| {
                 let start = out.len();
                 let end = field.kind.write_at(text, at, out)?;
+                are_compact &=
+                    matches!(field.kind.0, Kind::Struct { .. }) || out.get(start) != Some(&b'{');
                 found(&field.name, start..out.len());
                 Some(end)
             })
-        })
+        })?;
+        Some(are_compact)
     }
 
     /// Appends the value that begins at `start`, and returns its end.
