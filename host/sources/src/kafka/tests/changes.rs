@@ -86,8 +86,7 @@ async fn metadata_stops_at_a_column_of_its_name_but_not_at_a_nested_field() {
         json!({ "schema": schema, "payload": { "after": { name: value }, "op": "c" } }).to_string()
     };
     let read = async |event: String| {
-        let keys =
-            json!({ "format": "connect-json", "changes": "debezium", "metadata": { "op": "v" } });
+        let keys = json!({ "format": "connect-json", "changes": "debezium", "metadata": { "op": "v" }, "answered": [] });
         Run::to_end(&cluster_with(&[&[&event]]), keys, &Ledger::default()).await
     };
     let nested = read(event("a", json!([{ "v": 1 }]))).await.unwrap();
