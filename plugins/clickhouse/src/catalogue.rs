@@ -41,11 +41,11 @@ struct Column {
     default_expression: String,
 }
 
-/// The columns of a table that an insert can fill.
+/// A table's columns that an insert can fill, and so without `MATERIALIZED` and `ALIAS` columns.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct TableColumns {
     pub(crate) all: Vec<model::Column>,
-    /// The names of those whose DEFAULT is an empty array or map, as in the tables that Weir creates.
+    /// The names of the columns whose DEFAULT is an empty array or map. Weir creates such columns.
     pub(crate) with_empty_default: Vec<String>,
 }
 

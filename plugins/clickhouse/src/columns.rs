@@ -17,9 +17,10 @@ pub(crate) struct InsertColumn {
     pub(crate) column: Column,
     /// Whether a record without a value for it is rejected, because ClickHouse would store a zero.
     pub(crate) is_required: bool,
-    /// Whether the column gets its default for a null, which it cannot hold.
+    /// Whether a null counts as a missing field if the column cannot hold it, as it does with
+    /// `missing_fields: default`.
     pub(crate) takes_null_as_missing: bool,
-    /// Whether its default is NULL, a zero or an empty value.
+    /// Whether ClickHouse stores NULL, a zero or an empty value if an insert leaves the column out.
     pub(crate) defaults_to_zero: bool,
     /// `None` for a type that the sink cannot write in RowBinary.
     pub(crate) encoding: Option<Encoding>,

@@ -23,8 +23,8 @@ pub(crate) const MAX_BINARY_REFUSALS: u32 = 3;
 struct Body {
     bytes: Vec<u8>,
     is_binary: bool,
-    /// Whether the insert drops a field, or has NULL for a missing one. That is wrong if the table
-    /// has since got a column or a DEFAULT.
+    /// Whether the insert drops a field, or has NULL or a zero for a missing one. That is wrong if
+    /// the table has since got a column or a DEFAULT.
     relies_on_columns: bool,
 }
 

@@ -132,7 +132,7 @@ pub fn check(record: &[u8], depth: Depth) -> Result<(), String> {
 /// comes with its value as written, which [`value`] decodes. A name that is not Unicode keeps its
 /// escapes.
 pub fn members(record: &[u8]) -> Result<impl Iterator<Item = (Cow<'_, str>, &str)>, String> {
-    // glibc has a quick way for allocations of up to 1 KiB.
+    // 25 members take less than 1 KiB, which glibc allocates from its fast per-thread cache.
     let mut all = Vec::with_capacity(25);
     let text = utf8(record)?;
     let is_ordinary = quick::members(text, |name, written, _| {

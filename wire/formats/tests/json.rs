@@ -6,7 +6,8 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use weir_formats::json;
 
-/// Text in which many characters need an escape.
+/// The regular expression from which proptest draws strings. Most of its characters need an escape
+/// in JSON.
 const TEXT: &str = "[\\x00-\\x22\\\\a\\x7fé请😀]{0,40}";
 
 proptest! {

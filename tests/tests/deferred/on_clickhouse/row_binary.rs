@@ -186,7 +186,8 @@ async fn each_odd_value_is_stored_or_refused_as_in_json() {
     assert!(loaded.formats.iter().any(|format| format == JSON));
 }
 
-/// A tombstone has only its key, and Debezium's lists can be null.
+/// Change streams often lack a value for a column that cannot be null: a delete may have only its
+/// key, and an array may be null. Neither may send the whole insert as JSON.
 #[tokio::test(flavor = "multi_thread")]
 async fn deletes_and_null_lists_go_as_row_binary_and_are_stored_as_from_json() {
     let server = ClickHouse::start();

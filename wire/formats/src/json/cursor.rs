@@ -117,13 +117,14 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// The members of an object that is known to be valid, as [`members`](super::members) gives them.
-/// It reads only as far as the caller does. Any other value has no members.
+/// Iterates over the names and values of a JSON object that the caller has already validated. Unlike
+/// [`members`](super::members), it reports no error, and parses only the members that are requested.
+/// It yields nothing for a value that is not an object.
 pub fn valid_members(object: &str) -> impl Iterator<Item = (Cow<'_, str>, &str)> {
     parts(object, *b"{}", |it| Some((it.name()?, it.value()?.0)))
 }
 
-/// The items of a list that is known to be valid, as they are written. Any other value has none.
+/// Like [`valid_members`], for the items of a JSON list.
 pub fn valid_items(list: &str) -> impl Iterator<Item = &str> {
     parts(list, *b"[]", |it| Some(it.value()?.0))
 }

@@ -30,7 +30,8 @@ fn text(datum: Datum<'_>) -> Result<String, String> {
         .map(|()| String::from_utf8(out).unwrap())
 }
 
-/// Fails if a row is said to be compact, but changes when its members are written again.
+/// Checks the promise of `Envelope::is_compact`: if that flag is set, parsing the row and writing it
+/// again must give the same bytes.
 fn assert_compact(row: &[u8], envelope: Envelope<'_>) {
     let mut again = Vec::new();
     json::write_open_object(row, &mut again, |_| MemberEdit::Keep).unwrap();

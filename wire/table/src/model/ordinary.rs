@@ -54,13 +54,11 @@ enum Form {
 /// The items of an ordinary list. Doris's syntax for arrays spells them as JSON does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Items {
-    /// Strings without escapes and without single quotes.
-    Text {
-        max_bytes: usize,
-    },
-    Integers {
-        max_digits: usize,
-    },
+    /// Each item is a JSON string without an escape or a single quote. Doris would misread those, so
+    /// its sink must rewrite them.
+    Text { max_bytes: usize },
+    /// Each item is an integer with so few digits that it is within the range of the item's type.
+    Integers { max_digits: usize },
 }
 
 impl OrdinaryValues {

@@ -60,7 +60,7 @@ struct Field {
 }
 
 impl<'a> Origin<'a> {
-    /// Of a record that is neither a change nor decoded with a schema.
+    /// Creates the origin of a record, with nothing yet from a change event or a schema.
     pub(crate) fn new(
         record: &'a Record<'a>,
         partition: &'a Partition,

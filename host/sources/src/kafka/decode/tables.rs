@@ -16,7 +16,8 @@ use crate::tasks::lock;
 /// The most tables whose databases are remembered. It lies above any limit of `route.max_tables`.
 const TABLES_KEPT: usize = 20_000;
 
-/// The members of an event's field `source` that Weir uses, each as JSON.
+/// Where and when a change was made, as the object `source` in a change event says. Each field holds
+/// the value's JSON text, so a string still has its quotes.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct EventSource<'a> {
     pub(super) table: Option<&'a str>,

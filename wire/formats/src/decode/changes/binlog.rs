@@ -378,8 +378,8 @@ impl RowChanges<'_> {
         out.push(b'}');
     }
 
-    /// Does the same in one pass, for a row that has its table's layout. Returns the end of that
-    /// row. After `None`, `out` is of no use.
+    /// Like [`Self::write_typed`], but in one pass over a row that has its table's layout. Returns the
+    /// end of that row. After `None`, `out` is of no use.
     fn write_in_order(&self, row: &str, shaping: &Shaping, out: &mut Vec<u8>) -> Option<usize> {
         let bytes = row.as_bytes();
         let mut copied = 0;
@@ -395,7 +395,7 @@ impl RowChanges<'_> {
     }
 }
 
-/// Appends the value of a column, whose type only Canal names.
+/// Appends a column's value. `kind` is `None` if the message names no type, as Maxwell's never do.
 #[inline]
 fn write_value(kind: Option<&MysqlType>, written: &str, shaping: &Shaping, out: &mut Vec<u8>) {
     match kind {
@@ -410,7 +410,7 @@ fn write_value(kind: Option<&MysqlType>, written: &str, shaping: &Shaping, out: 
     }
 }
 
-/// Replaces `out` with the change of a typed row, on one line.
+/// Replaces `out` with the flat row for `typed`, which has `__deleted` and no line break.
 fn flatten(
     typed: &[u8],
     op: &'static [u8],
