@@ -135,12 +135,9 @@ fn run(project: &Runner, url: &str, sinks: usize, epochs: u64) -> anyhow::Result
 
 /// How many records the host says that it has read.
 fn records_read(log: &str) -> anyhow::Result<u64> {
-    let said = log.lines().find_map(|line| {
-        line.split_once(" records read, last checkpoint at epoch ")?
-            .0
-            .rsplit(' ')
-            .next()
-    });
+    let said = log
+        .lines()
+        .find_map(|line| line.split_once(" records read, ")?.0.rsplit(' ').next());
     said.and_then(|number| number.replace('_', "").parse().ok())
         .context("the host does not say how many records it has read")
 }
