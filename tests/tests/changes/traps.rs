@@ -94,22 +94,24 @@ async fn shards_keep_their_rows_and_a_large_value_stays() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_tables_that_debezium_has_given_one_topic_are_a_question() {
-    let mut stream = Stream::hard(1);
-    stream.topic = Kafka::shared().create(&format!("{}.shop.__", stream.topic), 1, &[]);
-    let events = ["订单", "用户"].map(|table| Record {
-        key: Some(json!({ "id": 1 }).to_string()),
-        ..Record::of(
-            json!({ "op": "c", "source": { "table": table }, "after": { "id": 1, "v": table } }),
-        )
-    });
-    Kafka::shared().write(&stream.topic, events);
-    stream.configure("", "");
-    let log = stream.project.run(5).await;
-    says(
-        &log,
-        &["kafka-suspect-records", "DefaultUnicodeTopicNamingStrategy"],
-    );
-    assert_eq!(stream.rows(), [""; 0]);
+    for (ending, tables) in [("__", ["订单", "用户"]), ("a_b", ["a b", "a$b"])] {
+        let mut stream = Stream::hard(1);
+        stream.topic = Kafka::shared().create(&format!("{}.shop.{ending}", stream.topic), 1, &[]);
+        let events = tables.map(|table| Record {
+            key: Some(json!({ "id": 1 }).to_string()),
+            ..Record::of(
+                json!({ "op": "c", "source": { "table": table }, "after": { "id": 1, "v": table } }),
+            )
+        });
+        Kafka::shared().write(&stream.topic, events);
+        stream.configure("", "");
+        let log = stream.project.run(5).await;
+        says(
+            &log,
+            &["kafka-suspect-records", "DefaultUnicodeTopicNamingStrategy"],
+        );
+        assert_eq!(stream.rows(), [""; 0]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -56,6 +56,7 @@ fn rows(message: &str, shaping: &Shaping) -> Result<(Vec<String>, Option<usize>)
     };
     let mut rows = Vec::new();
     let columns = changes.write(shaping, |row, envelope| {
+        assert!(envelope.is_compact);
         super::assert_compact(row, envelope);
         rows.push(String::from_utf8(row.to_vec()).unwrap());
         Ok::<(), String>(())
