@@ -157,7 +157,9 @@ pub(crate) async fn commit(
     host.world.observe(&Event::Commit(&transaction.label));
     let label = transaction.label.clone();
     let effect = Arc::new(move |world: &World, target: &mut Target| {
-        if world.is_too_large(target, &label) {
+        // Until the calm, a large commit sometimes succeeds, so that it can race with its abort.
+        let is_too_large = world.is_too_large(target, &label);
+        if is_too_large && (world.calm.get() || world.dice.percent(80)) {
             return Err(Trouble::TooLarge);
         }
         let (verdict, records) = target.commit(&label, world.now());
@@ -171,6 +173,11 @@ pub(crate) async fn commit(
         world.became_visible(&target.sink, &label, &records);
         if verdict == Verdict::Committed {
             world.shows(&label);
+        }
+        // A large commit is slow, so its response is often lost. A host may then try to rewrite a
+        // transaction that is committed.
+        if is_too_large && world.dice.percent(50) {
+            return Err(Trouble::Unavailable);
         }
         Ok(verdict)
     });

@@ -134,8 +134,8 @@ pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
     if sabotage.is_none() && seed % 10 == 8 {
         plan.route();
     }
-    plan.has_pauses = sabotage.is_none() && matches!(seed % 10, 5 | 6);
-    if plan.has_pauses {
+    if sabotage.is_none() && matches!(seed % 10, 5 | 6) {
+        plan.has_pauses = true;
         plan.rewinds += 2;
     }
     let world = World::new(plan, dice, log, sabotage);

@@ -34,7 +34,7 @@ impl Limit {
 }
 
 impl World {
-    /// Until the calm, a large commit sometimes succeeds, so that it can race with its abort.
+    /// Whether a prepared transaction has more records than its target's limit.
     pub(crate) fn is_too_large(&self, target: &Target, label: &Label) -> bool {
         let Some((limit, held)) = self.limit.get().zip(target.transactions.get(label)) else {
             return false;
@@ -55,7 +55,7 @@ impl World {
                 ),
             );
         }
-        self.calm.get() || self.dice.percent(80)
+        true
     }
 
     /// Answers each open question that has this choice, as `weir resolve` does. Returns whether

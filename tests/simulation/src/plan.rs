@@ -148,15 +148,8 @@ impl Plan {
         if let Some(sabotage) = sabotage {
             plan.deliveries = [sabotage.delivery(); 2];
             plan.left_out = None;
-            if sabotage != Sabotage::SetsBackToOtherPositions {
-                plan.rewinds = 0;
-            }
-        }
-        if sabotage == Some(Sabotage::ForgetsWhoIsSilent) {
-            // It takes a host that falls silent in the middle of a call, and another one that takes
-            // over.
-            (plan.machines, plan.death_is_provable, plan.rates.call_busy) = (2, false, 5_000);
-            plan.sinks.values_mut().for_each(|sink| sink.settle = 100);
+            plan.rewinds = 0;
+            plan.provoke(sabotage);
         }
         if plan.deliveries != [Delivery::AtLeastOnce; 2] {
             plan.sinks
@@ -164,6 +157,24 @@ impl Plan {
                 .for_each(|sink| sink.shows_at_once = false);
         }
         plan
+    }
+
+    /// Makes the circumstances frequent that a planted fault needs, if few runs would draw them.
+    fn provoke(&mut self, sabotage: Sabotage) {
+        match sabotage {
+            // A host must fall silent in the middle of a call, while another one takes over.
+            Sabotage::ForgetsWhoIsSilent => {
+                (self.machines, self.death_is_provable) = (2, false);
+                self.rates.call_busy = 5_000;
+                self.sinks.values_mut().for_each(|sink| sink.settle = 100);
+            }
+            // Most rewinds succeed in a pause. With finished splits, the simulated ledger would
+            // notice a wrong position before the check of the targets' contents does.
+            Sabotage::SetsBackToOtherPositions => {
+                (self.rewinds, self.has_pauses, self.finishes_splits) = (2, true, false);
+            }
+            _ => {}
+        }
     }
 
     /// A quarter of the runs has a window, and a fifth of the others has only stateless steps.

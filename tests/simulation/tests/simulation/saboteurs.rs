@@ -84,7 +84,9 @@ faults! {
     eo_6_a_joint_commit_of_only_one: JoinsOnlyTheFirst, [("EO-6", By::Contents), ("EO-9", By::Monitor)];
     eo_7_a_failed_joint_commit_that_counts_as_lost: CallsAFailedJointCommitLost, [("EO-5", By::Monitor), ("EO-7", By::Contents)];
     eo_2_an_abort_without_a_withdrawal: NotesNoWithdrawal, [("EO-2", By::Monitor)];
-    eo_1_a_rewrite_of_what_is_committed: RewritesWhatIsCommitted, [("EO-1", By::Monitor)];
+    /// If the epoch has no other open transaction, the monitor already refuses the first piece's
+    /// `begin`. Otherwise it refuses the replacement.
+    eo_1_a_rewrite_of_what_is_committed: RewritesWhatIsCommitted, [("EO-1", By::Monitor), ("EO-5", By::Monitor)];
     eo_7_a_replacement_without_its_last_piece: ForgetsAPiece, [("EO-7", By::Monitor), ("EO-9", By::Host)];
     eo_6_a_refused_part_without_its_dead_letters: QueuesNoLateLetters, [("EO-6", By::Contents)];
 }
