@@ -4,7 +4,7 @@
 //!
 //! With columns, it prints each JSON row as CSV.
 
-use std::io::BufRead as _;
+use std::io::{BufRead as _, BufWriter, Write as _};
 
 use anyhow::{Context as _, bail};
 use doris_emulator::Client;
@@ -23,8 +23,9 @@ fn main() -> anyhow::Result<()> {
     let mut rows = client
         .row_stream(database, table)
         .with_context(|| format!("read {database}.{table}"))?;
+    let mut out = BufWriter::new(std::io::stdout().lock());
     if columns.is_empty() {
-        std::io::copy(&mut rows, &mut std::io::stdout().lock())?;
+        std::io::copy(&mut rows, &mut out)?;
     }
     for line in rows.lines() {
         let row: Value = line?.parse()?;
@@ -33,7 +34,7 @@ fn main() -> anyhow::Result<()> {
             Value::String(text) => format!("\"{}\"", text.replace('"', "\"\"")),
             other => other.to_string(),
         });
-        println!("{}", Vec::from_iter(cells).join(","));
+        writeln!(out, "{}", Vec::from_iter(cells).join(","))?;
     }
-    Ok(())
+    Ok(out.flush()?)
 }

@@ -592,11 +592,12 @@ mod faults_long {
     #[tokio::test(flavor = "multi_thread")]
     async fn the_doris_sink_with_csv_of_ones_own() {
         let columns = [("id", ColumnType::Bigint), ("note", ColumnType::String)];
-        doris(
-        r#"{ format: csv, columns: [id, note], records: ["1,one", "2,\"two, and more\"", "3,"] }"#,
-        &columns,
-    )
-    .await;
+        // The cases about memory fill whole batches. With short records, they write millions of
+        // rows, which the unoptimised `read_rows` cannot print within the time limit of `read`.
+        let note = "a long note ".repeat(20);
+        let records = format!(r#"["1,{note}", "2,\"two, and more\"", "3,"]"#);
+        let input = format!("{{ format: csv, columns: [id, note], records: {records} }}");
+        doris(&input, &columns).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
