@@ -110,6 +110,18 @@ async fn a_running_host_gives_each_new_topic_its_table() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_host_that_looks_for_topics_each_second_still_notices_a_changed_file() {
+    let topics = Prefixed::new();
+    topics.create("audit", 1);
+    let config = topics.configure("{ pattern: '@.*', except: [audit] }", "");
+    let mut host = Host::start(&config, &["--watch"]);
+    host.says("no Kafka topic matches").await;
+    topics.configure("'@.*'", "");
+    host.runs_until("the table appears", async || topics.ids("audit") == ["1"])
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_move_from_a_list_to_a_pattern_keeps_names_and_positions() {
     let topics = Prefixed::new();
     let source = "topics: ['@.${each}'], follow: false";

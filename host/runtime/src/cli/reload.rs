@@ -29,7 +29,7 @@ use super::Failure;
 use super::args::EngineArgs;
 use super::load::{LoadedConfig, is_selected, load_draft};
 use super::topics::{Discovery, routed_tables};
-use super::watch::ConfigWatcher;
+use super::watch::{ConfigWatcher, POLL};
 use crate::error::code;
 use rotation::{CurrentSecrets, RejectedReload};
 
@@ -120,10 +120,7 @@ impl Reloader {
                 biased;
                 () = asked.notified() => ReloadEvent::Signal,
                 Ok(()) = newer.changed() => ReloadEvent::NewerConfiguration,
-                files = self.watcher.changes() => ReloadEvent::Files(files),
-                () = self.retry_due() => ReloadEvent::RetryDue,
-                () = self.secrets_needed() => ReloadEvent::SecretsNeeded,
-                () = self.topics_due() => ReloadEvent::TopicsDue,
+                event = self.next_polled_event() => event,
             };
             match event {
                 ReloadEvent::Signal => {
@@ -163,6 +160,26 @@ impl Reloader {
             let newer = *newer.borrow_and_update();
             if let Some(newer) = newer {
                 self.follow_active_host(newer).await;
+            }
+        }
+    }
+
+    /// Waits for an event that only polling finds. One loop checks for all of them, because the
+    /// check for one event can take longer than the time between two others. Cancel-safe.
+    async fn next_polled_event(&mut self) -> ReloadEvent {
+        loop {
+            weir_service::clock::sleep(POLL).await;
+            if let Some(files) = self.watcher.poll().await {
+                return ReloadEvent::Files(files);
+            }
+            if self.is_retry_due() {
+                return ReloadEvent::RetryDue;
+            }
+            if self.are_secrets_needed().await {
+                return ReloadEvent::SecretsNeeded;
+            }
+            if self.are_topics_due() {
+                return ReloadEvent::TopicsDue;
             }
         }
     }

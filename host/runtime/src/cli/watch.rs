@@ -14,7 +14,7 @@ use weir_config::{Draft, ProcessVariables, Report};
 use weir_service::clock;
 
 /// The time between two polls of the files.
-const POLL: Duration = Duration::from_millis(500);
+pub(super) const POLL: Duration = Duration::from_millis(500);
 
 /// For how many polls changed files must stay the same before the change is reported.
 const STABLE_POLLS: u32 = 2;
@@ -26,6 +26,12 @@ pub(super) struct ConfigWatcher {
     known: FileStamps,
     /// When that read began, in milliseconds since 1970 UTC.
     pub(super) read_ms: i64,
+    /// The stamps at the last poll, and for how many polls they have stayed the same.
+    polled: FileStamps,
+    stable_polls: u32,
+    /// The changed files that are still open for writing, each with a process that the log has
+    /// named.
+    logged_writers: BTreeSet<(PathBuf, u32)>,
 }
 
 /// The stamp of each path, or `None` if there is no regular file at that path.
@@ -50,6 +56,9 @@ impl ConfigWatcher {
             config: config.to_owned(),
             known: FileStamps::new(),
             read_ms: 0,
+            polled: FileStamps::new(),
+            stable_polls: 0,
+            logged_writers: BTreeSet::new(),
         }
     }
 
@@ -67,47 +76,40 @@ impl ConfigWatcher {
         draft
     }
 
-    /// Waits until some files have changed, have then stayed the same, and are no longer open for
-    /// writing. Returns their paths.
-    pub(super) async fn changes(&self) -> Vec<PathBuf> {
-        let mut last = self.known.clone();
-        let mut stable_polls = 0;
-        let mut logged = BTreeSet::new();
-        loop {
-            clock::sleep(POLL).await;
-            let now = self.current_stamps().await;
-            stable_polls = if now == last {
-                STABLE_POLLS.min(stable_polls + 1)
-            } else {
-                0
-            };
-            last = now;
-            let changed: Vec<PathBuf> = last
-                .iter()
-                .filter(|(path, stamp)| self.known.get(*path) != Some(stamp))
-                .map(|(path, _)| path.clone())
-                .collect();
-            if changed.is_empty() || stable_polls < STABLE_POLLS {
-                continue;
-            }
-            // Also wait until no process writes to the files. A copy can pause for any time, and
-            // the first half of a YAML file can be valid.
-            let files = changed.clone();
-            match tokio::task::spawn_blocking(move || writers::find(&files))
-                .await
-                .ok()
-                .flatten()
-            {
-                None => return changed,
-                Some((file, process)) if logged.insert((file.clone(), process)) => {
-                    tracing::info!(
-                        "{} has changed, but process {process} still writes to it",
-                        file.display()
-                    );
-                }
-                Some(_) => {}
-            }
+    /// Returns the paths of the files that have changed, have then stayed the same, and are no
+    /// longer open for writing. Call this at the interval [`POLL`].
+    pub(super) async fn poll(&mut self) -> Option<Vec<PathBuf>> {
+        let now = self.current_stamps().await;
+        self.stable_polls = if now == self.polled {
+            STABLE_POLLS.min(self.stable_polls + 1)
+        } else {
+            0
+        };
+        self.polled = now;
+        let changed: Vec<PathBuf> = self
+            .polled
+            .iter()
+            .filter(|(path, stamp)| self.known.get(*path) != Some(stamp))
+            .map(|(path, _)| path.clone())
+            .collect();
+        if changed.is_empty() || self.stable_polls < STABLE_POLLS {
+            return None;
         }
+        // Also wait until no process writes to the files. A copy can pause for any time, and the
+        // first half of a YAML file can be valid.
+        let files = changed.clone();
+        let writer = tokio::task::spawn_blocking(move || writers::find(&files)).await;
+        let Ok(Some((file, process))) = writer else {
+            self.logged_writers.clear();
+            return Some(changed);
+        };
+        if self.logged_writers.insert((file.clone(), process)) {
+            tracing::info!(
+                "{} has changed, but process {process} still writes to it",
+                file.display()
+            );
+        }
+        None
     }
 
     /// Whether no file has changed since the last read.

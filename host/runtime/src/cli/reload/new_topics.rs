@@ -20,21 +20,16 @@ use crate::error::code;
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Reloader {
-    /// Returns when the patterns should look for new topics. Cancel-safe.
-    pub(super) async fn topics_due(&self) {
+    /// Whether it is time for the patterns to look for new topics.
+    pub(super) fn are_topics_due(&self) -> bool {
         let patterns = self.current.config.patterns.values();
         let following = patterns.filter(|pattern| pattern.sample.source.kind().follows());
         let Some(interval) = following.map(|it| it.source.discovery_interval()).min() else {
-            return std::future::pending().await;
+            return false;
         };
-        loop {
-            let waited = clock::now() - self.topics_listed;
-            let is_standby = self.progress.borrow().standing_by.is_some();
-            if waited >= SHORTEST_INTERVAL && (is_standby || waited >= interval) {
-                return;
-            }
-            clock::sleep(SHORTEST_INTERVAL).await;
-        }
+        let waited = clock::now() - self.topics_listed;
+        let is_standby = self.progress.borrow().standing_by.is_some();
+        waited >= SHORTEST_INTERVAL && (is_standby || waited >= interval)
     }
 
     /// Starts the pipelines of new topics. Their sinks are not tried first, so a mistake stops only

@@ -18,8 +18,6 @@ use super::Reloader;
 use crate::cli::load::LoadedConfig;
 use crate::cli::watch::{FileStamps, stamps};
 
-/// How often the secret files are checked while a pipeline needs them.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The first and the longest pause before a rejected reload is repeated. The pause doubles, because
 /// some servers lock an account after many failed attempts.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
@@ -54,12 +52,10 @@ pub(super) struct CurrentSecrets {
 }
 
 impl Reloader {
-    /// Returns when a rejected reload should be repeated. Cancel-safe.
-    pub(super) async fn retry_due(&self) {
-        match self.rejected.as_ref().and_then(|rejected| rejected.due) {
-            Some(due) => clock::sleep(due.saturating_duration_since(clock::now())).await,
-            None => std::future::pending().await,
-        }
+    /// Whether it is time to repeat a rejected reload.
+    pub(super) fn is_retry_due(&self) -> bool {
+        let due = self.rejected.as_ref().and_then(|rejected| rejected.due);
+        due.is_some_and(|due| due <= clock::now())
     }
 
     /// Tries the rejected configuration again, as it was read then.
@@ -81,23 +77,18 @@ impl Reloader {
         self.rejected = Some(rejected);
     }
 
-    /// Returns when a pipeline needs its secrets again, and they may have changed. Cancel-safe.
-    pub(super) async fn secrets_needed(&self) {
-        loop {
-            clock::sleep(POLL_INTERVAL).await;
-            let needing = self.needing_secrets();
-            if needing.is_empty() {
-                continue;
-            }
-            let stamps = self.secret_stamps().await;
-            let is_read = self
-                .secrets
-                .as_ref()
-                .is_some_and(|read| read.stamps == stamps);
-            if !is_read || !self.with_newer_secrets(needing).is_empty() {
-                return;
-            }
+    /// Whether a pipeline needs its secrets again, and they may have changed.
+    pub(super) async fn are_secrets_needed(&self) -> bool {
+        let needing = self.needing_secrets();
+        if needing.is_empty() {
+            return false;
         }
+        let stamps = self.secret_stamps().await;
+        let is_read = self
+            .secrets
+            .as_ref()
+            .is_some_and(|read| read.stamps == stamps);
+        !is_read || !self.with_newer_secrets(needing).is_empty()
     }
 
     /// Restarts the pipelines that need their secrets again with the present ones. The text and the
