@@ -42,6 +42,9 @@ impl Sockets {
                     io::ErrorKind::InvalidData => {
                         Error::tls_refused(address, weir_tls::explain(&error))
                     }
+                    io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock => {
+                        Error::tls_cut_off(address, "the broker does not respond in time")
+                    }
                     _ => Error::tls_cut_off(address, error),
                 })?;
             socket.tls = Some(tls);
