@@ -46,8 +46,10 @@ pub async fn run(kills: usize) -> anyhow::Result<()> {
         "set timezone = 'UTC'; create table marks (id serial primary key); insert into marks \
          default values; create temporary table shown (r jsonb)",
     );
+    // The workload sets lists to null. Without the old rows, Weir would ask whether Debezium has
+    // only left out a large list.
     source.admin(&format!(
-        "create table items ({})",
+        "create table items ({}); alter table items replica identity full",
         narrowed(FIRST_COLUMNS).definition()
     ));
     let [topic, _] = ["avro", "json"]
@@ -104,9 +106,11 @@ pub async fn run(kills: usize) -> anyhow::Result<()> {
         [debezium.line()]
     );
     let alone = Project::default();
-    for (project, sinks) in [(&project, tables.as_str()), (&alone, "")] {
+    // Debezium does not report the default of the added list, so Weir marks both copies as possibly
+    // different. The exit code 10 shows that these marks have come back from Flink.
+    for (project, sinks, code) in [(&project, tables.as_str(), 10), (&alone, "", 0)] {
         configure(project, &format!("{keys}, follow: false"), sinks);
-        project.run(0).await;
+        project.run(code).await;
     }
     assert_eq!(
         [
