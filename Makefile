@@ -62,6 +62,9 @@ SDKS := c go python typescript
 # Many tests wait for processes, leases and timeouts, so more of them run than there are processors.
 export RUST_TEST_THREADS ?= $(shell echo $$((3 * $$(nproc))))
 
+# Most of these tests start Java servers of their own, which miss their time limits if many compete.
+test-servers-long: RUST_TEST_THREADS = $(shell echo $$(($$(nproc) + 1)))
+
 .PHONY: objects
 objects: setup-host
 	@[ "$(CARGO_TARGET_DIR)" = "$(CURDIR)/target" ] || scripts/claim-objects.py "$(CARGO_TARGET_DIR)"
@@ -188,7 +191,7 @@ $(addprefix test-,$(SUITES)): test-%: setup
 	@$(call STAMPED,$*) suite-$* $(if $(filter release,$*),PLUGIN_PROFILE=release)
 $(addprefix suite-,$(filter-out release,$(CARGO_SUITES))): suite-%: for-tests for-%
 	@scripts/side-by-side.sh '$(MAKE) tests-of-$*' '$(or $(if $(ONLY),,$(BESIDE_$*)),true)'
-suite-release: for-tests for-flink build instructions flink
+suite-release: for-tests for-flink install-debezium install-confluent install-clickhouse build instructions flink
 	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,release) && scripts/flink-connector.sh test
 suite-install: package
 	@tests/install/run.sh

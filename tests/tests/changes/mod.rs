@@ -59,7 +59,9 @@ async fn a_whole_database_in_one_topic_is_equal_through_kills() {
     );
 }
 
-mod servers_long {
+mod on_release_build {
+    /// Each command waits several times until a pipeline with 16 busy copies has caught up. Without
+    /// optimisation, that can exceed a command's time limit.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_fix_corrects_what_mysql_does_not_log() {
         weir_tests::changes::damage::run(super::size(4, 12)).await;
