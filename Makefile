@@ -62,7 +62,7 @@ SDKS := c go python typescript
 # Many tests wait for processes, leases and timeouts, so more of them run than there are processors.
 export RUST_TEST_THREADS ?= $(shell echo $$((3 * $$(nproc))))
 
-# Most of these tests start Java servers of their own, which miss their time limits if many compete.
+# Most tests of the suite servers-long start Java servers, which miss their time limits if many run at once.
 test-servers-long: RUST_TEST_THREADS = $(shell echo $$(($$(nproc) + 1)))
 
 .PHONY: objects

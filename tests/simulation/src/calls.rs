@@ -157,7 +157,8 @@ pub(crate) async fn commit(
     host.world.observe(&Event::Commit(&transaction.label));
     let label = transaction.label.clone();
     let effect = Arc::new(move |world: &World, target: &mut Target| {
-        // Until the calm, a large commit sometimes succeeds, so that it can race with its abort.
+        // While the simulation injects faults, a transaction above the target's size limit
+        // sometimes commits anyway. That commit can race with the abort that begins a rewrite.
         let is_too_large = world.is_too_large(target, &label);
         if is_too_large && (world.calm.get() || world.dice.percent(80)) {
             return Err(Trouble::TooLarge);

@@ -159,10 +159,12 @@ impl Plan {
         plan
     }
 
-    /// Makes the circumstances frequent that a planted fault needs, if few runs would draw them.
+    /// Adjusts the plan so that the planted bug `sabotage` takes effect in many runs. Some bugs show
+    /// only in circumstances that a random plan rarely has.
     fn provoke(&mut self, sabotage: Sabotage) {
         match sabotage {
-            // A host must fall silent in the middle of a call, while another one takes over.
+            // This bug shows only if a host loses its ledger during a call to a target, and
+            // another host takes over meanwhile.
             Sabotage::ForgetsWhoIsSilent => {
                 (self.machines, self.death_is_provable) = (2, false);
                 self.rates.call_busy = 5_000;

@@ -164,8 +164,9 @@ impl Reloader {
         }
     }
 
-    /// Waits for an event that only polling finds. One loop checks for all of them, because the
-    /// check for one event can take longer than the time between two others. Cancel-safe.
+    /// Waits until files have changed, a rejected reload is due again, secrets are needed, or a
+    /// topic search is due. One loop checks all four, because in separate branches of a `select!`,
+    /// frequent topic searches would keep cancelling the slower checks. Cancel-safe.
     async fn next_polled_event(&mut self) -> ReloadEvent {
         loop {
             weir_service::clock::sleep(POLL).await;

@@ -13,7 +13,8 @@ use std::time::Duration;
 use weir_config::{Draft, ProcessVariables, Report};
 use weir_service::clock;
 
-/// The time between two polls of the files.
+/// The time between two polls of the files. The reloader also checks for rotated secrets and for due
+/// topic searches at this interval.
 pub(super) const POLL: Duration = Duration::from_millis(500);
 
 /// For how many polls changed files must stay the same before the change is reported.
@@ -26,11 +27,12 @@ pub(super) struct ConfigWatcher {
     known: FileStamps,
     /// When that read began, in milliseconds since 1970 UTC.
     pub(super) read_ms: i64,
-    /// The stamps at the last poll, and for how many polls they have stayed the same.
+    /// The stamps of the watched files at the last poll.
     polled: FileStamps,
+    /// How many polls in a row have found the same stamps, up to [`STABLE_POLLS`].
     stable_polls: u32,
-    /// The changed files that are still open for writing, each with a process that the log has
-    /// named.
+    /// Each changed file that the log has reported as still open for writing, with the id of the
+    /// writing process. This keeps later polls from repeating that log line.
     logged_writers: BTreeSet<(PathBuf, u32)>,
 }
 

@@ -20,7 +20,7 @@ use crate::error::code;
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Reloader {
-    /// Whether it is time for the patterns to look for new topics.
+    /// Whether it is time to ask Kafka for new topics that match a pattern of `each`.
     pub(super) fn are_topics_due(&self) -> bool {
         let patterns = self.current.config.patterns.values();
         let following = patterns.filter(|pattern| pattern.sample.source.kind().follows());

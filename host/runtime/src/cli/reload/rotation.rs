@@ -52,7 +52,7 @@ pub(super) struct CurrentSecrets {
 }
 
 impl Reloader {
-    /// Whether it is time to repeat a rejected reload.
+    /// Whether it is time to repeat the reload whose credentials a server has rejected.
     pub(super) fn is_retry_due(&self) -> bool {
         let due = self.rejected.as_ref().and_then(|rejected| rejected.due);
         due.is_some_and(|due| due <= clock::now())
@@ -77,7 +77,8 @@ impl Reloader {
         self.rejected = Some(rejected);
     }
 
-    /// Whether a pipeline needs its secrets again, and they may have changed.
+    /// Whether the secret files should be read again. That is so if a server rejects a pipeline's
+    /// credentials or this host is a standby, and the files may hold newer secrets.
     pub(super) async fn are_secrets_needed(&self) -> bool {
         let needing = self.needing_secrets();
         if needing.is_empty() {
