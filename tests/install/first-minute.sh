@@ -96,7 +96,9 @@ test_cargo_git() {
 
 # The build script, with a compiler whose sysroot is empty.
 test_missing_target() {
-  rustc --edition 2024 host/runtime/build.rs -o "$work/build-script"
+  # The script names two dependencies, but uses nothing of them. So an empty library stands for both.
+  rustc --crate-type lib --crate-name empty --out-dir "$work" - < /dev/null
+  rustc --edition 2024 --extern={anyhow,indexmap}="$work/libempty.rlib" host/runtime/build.rs -o "$work/build-script"
   printf '#!/bin/sh\nexec rustc --sysroot %s "$@"\n' "$work" > "$work/rustc"
   chmod +x "$work/rustc"
   OUT_DIR="$work" PROFILE=release CARGO=cargo RUSTC="$work/rustc" "$work/build-script" | grep error= > "$work/errors"
