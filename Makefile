@@ -62,8 +62,9 @@ SDKS := c go python typescript
 # Many tests wait for processes, leases and timeouts, so more of them run than there are processors.
 export RUST_TEST_THREADS ?= $(shell echo $$((3 * $$(nproc))))
 
-# Most tests of the suite servers-long start Java servers, which miss their time limits if many run at once.
-test-servers-long: RUST_TEST_THREADS = $(shell echo $$(($$(nproc) + 1)))
+# The tests of these two suites start Java servers or load large inputs. Each keeps a processor busy, so they miss
+# their time limits if more of them run at once.
+test-servers-long test-release: RUST_TEST_THREADS = $(shell nproc)
 
 .PHONY: objects
 objects: setup-host
