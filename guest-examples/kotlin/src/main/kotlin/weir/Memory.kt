@@ -52,7 +52,7 @@ internal object Memory {
         val end = (address + size + 15) and -16
         if (end > capacity) {
             // Only the standard library's allocator can grow the memory, which never shrinks again.
-            withScopedMemoryAllocator { allocator -> allocator.allocate(end) }
+            val _ = withScopedMemoryAllocator { allocator -> allocator.allocate(end) }
             capacity = end
         }
         return end
