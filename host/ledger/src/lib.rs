@@ -35,6 +35,7 @@ pub mod queues;
 
 mod check;
 
+#[cfg(feature = "sql")]
 mod contents;
 #[cfg(feature = "sql")]
 mod database;
