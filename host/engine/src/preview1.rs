@@ -1,6 +1,7 @@
 //! WASI preview 1 modules, as Go, C, Zig, Java and Kotlin build them. The engine wraps such a
 //! module into a component, with Wasmtime's adapter, before it compiles it.
 
+mod names;
 mod world;
 
 use std::collections::BTreeSet;
@@ -154,6 +155,7 @@ pub(crate) fn wrap(mut bytes: Vec<u8>, contract: &str) -> Result<Vec<u8>, (Code,
             format!("it is damaged: {}", clean_line(&error, MAX_MESSAGE_BYTES)),
         )
     };
+    names::sort_function_names(&mut bytes).map_err(|error| invalid(error.to_string()))?;
     let (_, own) =
         wit_component::metadata::decode(&bytes).map_err(|error| invalid(format!("{error:#}")))?;
     // A binding generator leaves the module's types in a `component-type` section.
