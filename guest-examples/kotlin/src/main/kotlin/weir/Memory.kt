@@ -6,8 +6,12 @@ import kotlin.wasm.unsafe.Pointer
 import kotlin.wasm.unsafe.UnsafeWasmMemoryApi
 import kotlin.wasm.unsafe.withScopedMemoryAllocator
 
-@WasmExport("cabi_realloc")
-fun allocateForHost(oldAddress: Int, oldSize: Int, alignment: Int, size: Int): Int = Memory.allocate(size)
+// The standard library exports `cabi_realloc`. Weir prefers these three exports to it, so it calls only [Memory].
+@WasmExport("cabi_export_realloc")
+fun allocateForArguments(oldAddress: Int, oldSize: Int, alignment: Int, size: Int): Int = Memory.allocate(size)
+
+@WasmExport("cabi_import_realloc")
+fun allocateForResults(oldAddress: Int, oldSize: Int, alignment: Int, size: Int): Int = Memory.allocate(size)
 
 @WasmExport("cabi_realloc_adapter")
 fun allocateForAdapter(oldAddress: Int, oldSize: Int, alignment: Int, size: Int): Int = Memory.allocateForever(size)
