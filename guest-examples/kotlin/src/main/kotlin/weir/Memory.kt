@@ -52,6 +52,7 @@ internal object Memory {
     }
 
     /** Grows the memory so that it holds a block. Returns the first aligned address after the block. */
+    @Suppress("ktlint:standard:backing-property-naming") // ktlint takes `val _` for a backing property.
     private fun reserve(address: Int, size: Int): Int {
         val end = (address + size + 15) and -16
         if (end > capacity) {
