@@ -96,6 +96,14 @@ async fn a_module_that_initialises_itself_may_also_export_start() {
 }
 
 #[tokio::test]
+async fn function_names_may_be_out_of_order_as_in_a_module_from_java() {
+    // The section names function 1 before function 0.
+    let names = r#"(@custom "name" (before first) "\01\07\02\01\01b\00\01a")"#;
+    let plugin = sink(&module(&[(";; EXPORTS", names)])).await;
+    assert_eq!(plugin.description().name, "tiny");
+}
+
+#[tokio::test]
 async fn only_its_own_imports_count_as_needs() {
     let files =
         r#"(import "wasi_snapshot_preview1" "fd_prestat_get" (func (param i32 i32) (result i32)))"#;
