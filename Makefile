@@ -282,10 +282,11 @@ lint: $(LINTS) ## Check formatting and lint all code
 $(LINTS):
 	@$(call STAMPED,$@) run-$@
 run-lint-rust: lint-host lint-plugins lint-steps
-# Clippy only checks the host's code, so its build script need not compile any sink.
+# Clippy only checks the host's code, so its build script need not compile any sink. The ledger is checked alone too,
+# because the workspace always turns its feature `sql` on, and `cargo test -p` may not.
 lint-host: objects
 	@cargo fmt --check
-	@WEIR_BUILT_IN_SINKS= scripts/lint-rust.sh $(WORKSPACE)
+	@WEIR_BUILT_IN_SINKS= scripts/lint-rust.sh $(WORKSPACE) && cargo clippy --quiet --locked -p weir-ledger -- -D warnings
 
 .PHONY: bless
 bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
