@@ -159,6 +159,11 @@ fn old_table(bench: &Bench, table: &Table) -> anyhow::Result<Row> {
         &json!({ "requirements": [], "updates": Value::from_iter((3..=SNAPSHOTS).map(copy)) }),
     );
     let cpu = |commits: u64| {
+        // Each run has a new ledger, so the marks of the run before would make Weir ask
+        // `earlier-run`.
+        let removal =
+            json!({ "action": "remove-properties", "removals": ["weir.marks.orders.lake"] });
+        table.ask("POST", &json!({ "requirements": [], "updates": [removal] }));
         anyhow::Ok(
             weir(
                 bench,
@@ -172,10 +177,13 @@ fn old_table(bench: &Bench, table: &Table) -> anyhow::Result<Row> {
     let each = (0..bench.arguments.runs)
         .map(|_| Ok((cpu(2 + COMMITS)? - cpu(2)?) / COMMITS as f64))
         .collect::<anyhow::Result<Vec<_>>>()?;
+    // Each of a round's two runs finds no marks, and so adds one snapshot besides its commits.
+    let snapshots_per_round = (2 + COMMITS) + 2 + 2;
+    let expected = SNAPSHOTS + each.len() as u64 * snapshots_per_round;
+    let newest = head(table)?;
     ensure!(
-        head(table)?.get("sequence-number")
-            == Some(&(SNAPSHOTS + each.len() as u64 * (4 + COMMITS)).into()),
-        "a commit is missing"
+        newest.get("sequence-number") == Some(&expected.into()),
+        "the newest snapshot should have the sequence number {expected}: {newest}"
     );
     Ok(Row::value(
         format!("a whole transaction into a table of {SNAPSHOTS} snapshots"),
