@@ -159,8 +159,8 @@ fn old_table(bench: &Bench, table: &Table) -> anyhow::Result<Row> {
         &json!({ "requirements": [], "updates": Value::from_iter((3..=SNAPSHOTS).map(copy)) }),
     );
     let cpu = |commits: u64| {
-        // Each run has a new ledger, so the marks of the run before would make Weir ask
-        // `earlier-run`.
+        // The sink records its commits in this table property. Each run has a new ledger, so the
+        // commits of the previous run would stop it with the question `earlier-run`.
         let removal =
             json!({ "action": "remove-properties", "removals": ["weir.marks.orders.lake"] });
         table.ask("POST", &json!({ "requirements": [], "updates": [removal] }));
@@ -177,8 +177,10 @@ fn old_table(bench: &Bench, table: &Table) -> anyhow::Result<Row> {
     let each = (0..bench.arguments.runs)
         .map(|_| Ok((cpu(2 + COMMITS)? - cpu(2)?) / COMMITS as f64))
         .collect::<anyhow::Result<Vec<_>>>()?;
-    // Each of a round's two runs finds no marks, and so adds one snapshot besides its commits.
-    let snapshots_per_round = (2 + COMMITS) + 2 + 2;
+    // Each commit adds a snapshot. Each run also adds an empty one, with which the sink creates the
+    // removed table property again.
+    let snapshots_of_run = |commits: u64| commits + 1;
+    let snapshots_per_round = snapshots_of_run(2 + COMMITS) + snapshots_of_run(2);
     let expected = SNAPSHOTS + each.len() as u64 * snapshots_per_round;
     let newest = head(table)?;
     ensure!(
