@@ -215,7 +215,7 @@ impl Database for SqliteLedger {
     }
 
     fn has_witness(&self, pipeline: &PipelineId) -> bool {
-        self.witness.read().contains_key(pipeline)
+        self.witness.mark_of(pipeline).is_some()
     }
 
     fn other_witnesses(&self, pipeline: &PipelineId) -> Vec<String> {

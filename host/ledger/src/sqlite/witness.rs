@@ -11,7 +11,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use weir_protocol::{Epoch, Hash, LedgerId, PipelineId};
@@ -25,9 +25,31 @@ const LOCK_PAUSE: Duration = Duration::from_millis(1);
 #[derive(Clone, Debug)]
 pub(super) struct Witness {
     path: PathBuf,
-    /// Serializes the writes of this process.
-    turn: Arc<Mutex<()>>,
+    /// Its lock keeps this process from reading the file while it writes it.
+    contents: Arc<Mutex<Contents>>,
+    /// The marks that are not written yet. The next write takes all of them, because its cost grows
+    /// with the number of pipelines.
+    waiting: Arc<Mutex<Marks>>,
     told: Arc<AtomicBool>,
+}
+
+/// A witness file as it was last read or written.
+#[derive(Debug, Default)]
+struct Contents {
+    text: String,
+    marks: Marks,
+}
+
+impl Contents {
+    /// Reads the file. It has no marks if it is missing, or was torn by a crash.
+    fn refresh(&mut self, path: &Path) -> &Marks {
+        let text = fs::read_to_string(path).unwrap_or_default();
+        if text != self.text {
+            self.marks = parse_marks(&text).unwrap_or_default();
+            self.text = text;
+        }
+        &self.marks
+    }
 }
 
 impl Witness {
@@ -36,7 +58,8 @@ impl Witness {
         let file = fs::canonicalize(ledger).unwrap_or_else(|_| ledger.to_owned());
         Self {
             path: file.with_file_name(format!(".weir-{id}.witness")),
-            turn: Arc::default(),
+            contents: Arc::default(),
+            waiting: Arc::default(),
             told: Arc::default(),
         }
     }
@@ -45,16 +68,21 @@ impl Witness {
         &self.path
     }
 
-    /// Returns no marks if the file is missing, or was torn by a crash.
     pub(super) fn read(&self) -> Marks {
-        read_marks(&self.path)
+        lock(&self.contents).refresh(&self.path).clone()
+    }
+
+    pub(super) fn mark_of(&self, pipeline: &PipelineId) -> Option<ProgressMark> {
+        lock(&self.contents)
+            .refresh(&self.path)
+            .get(pipeline)
+            .copied()
     }
 
     /// The paths of the other witness files in this folder that show a checkpoint of `pipeline`.
     pub(super) fn others_with(&self, pipeline: &PipelineId) -> Vec<String> {
         let has_checkpoint = |path: &PathBuf| {
-            let marks = read_marks(path);
-            let mark = marks.get(pipeline);
+            let mark = Contents::default().refresh(path).get(pipeline).copied();
             mark.is_some_and(|mark| mark.head.epoch > Epoch::GENESIS)
         };
         let entries = self.path.parent().and_then(|it| fs::read_dir(it).ok());
@@ -69,8 +97,8 @@ impl Witness {
     /// Records a pipeline's progress. A failure does not stop the pipeline, and is logged once.
     pub(super) async fn write(&self, pipeline: &PipelineId, mark: ProgressMark) {
         let witness = self.clone();
-        let pipeline = pipeline.clone();
-        let written = tokio::task::spawn_blocking(move || witness.replace(pipeline, mark)).await;
+        lock(&self.waiting).insert(pipeline.clone(), mark);
+        let written = tokio::task::spawn_blocking(move || witness.write_waiting()).await;
         if let Ok(Err(error)) = written
             && !self.told.swap(true, Ordering::Relaxed)
         {
@@ -85,8 +113,12 @@ impl Witness {
 
     /// Keeps the marks of other pipelines, because other processes such as `weir resolve` also
     /// write this file.
-    fn replace(&self, pipeline: PipelineId, mark: ProgressMark) -> io::Result<()> {
-        let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
+    fn write_waiting(&self) -> io::Result<()> {
+        let contents = &mut *lock(&self.contents);
+        let new = std::mem::take(&mut *lock(&self.waiting));
+        if new.is_empty() {
+            return Ok(());
+        }
         // Write in place, because a new file would cost more than the decision itself.
         let file = crate::private_file()
             .create(true)
@@ -95,27 +127,25 @@ impl Witness {
         if !lock_briefly(&file) {
             return Ok(());
         }
-        let mut marks = self.read();
-        marks.insert(pipeline, mark);
-        let marks = serde_json::to_string(&marks)?;
-        let text = format!("{marks}\n{}\n", Hash::of(marks.as_bytes()));
+        contents.refresh(&self.path);
+        contents.marks.extend(new);
+        let marks = serde_json::to_string(&contents.marks)?;
+        contents.text = format!("{marks}\n{}\n", Hash::of(marks.as_bytes()));
         // Leftovers of a longer text come after the hash, and are ignored.
-        file.write_all_at(text.as_bytes(), 0)?;
-        file.set_len(text.len() as u64)?;
-        Ok(())
+        file.write_all_at(contents.text.as_bytes(), 0)?;
+        file.set_len(contents.text.len() as u64)
     }
 }
 
-fn read_marks(path: &Path) -> Marks {
-    let text = fs::read_to_string(path).unwrap_or_default();
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn parse_marks(text: &str) -> Option<Marks> {
     let mut lines = text.lines();
-    let (Some(marks), Some(hash)) = (lines.next(), lines.next()) else {
-        return Marks::default();
-    };
-    if Hash::of(marks.as_bytes()).to_string() != hash {
-        return Marks::default();
-    }
-    serde_json::from_str(marks).unwrap_or_default()
+    let (marks, hash) = lines.next().zip(lines.next())?;
+    let is_whole = Hash::of(marks.as_bytes()).to_string() == hash;
+    is_whole.then(|| serde_json::from_str(marks).ok())?
 }
 
 /// Keeps other processes from reading a half-written file. Returns false if another process keeps
@@ -129,4 +159,40 @@ fn lock_briefly(file: &File) -> bool {
         }
     }
     false
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test")]
+
+    use weir_protocol::{Generation, Head};
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_written_mark_is_found_while_other_pipelines_write_theirs() {
+        let folder = tempfile::tempdir().unwrap();
+        let ledger = folder.path().join("weir.db");
+        let witness = Witness::beside(&ledger, LedgerId::from_random([0; 8]));
+        let run = |number: u32| {
+            let witness = witness.clone();
+            let pipeline = format!("orders-{number}").parse().unwrap();
+            async move {
+                for repairs in 0..30 {
+                    let mark = ProgressMark {
+                        generation: Generation(1),
+                        head: Head::GENESIS,
+                        repairs,
+                    };
+                    witness.write(&pipeline, mark).await;
+                    assert_eq!(witness.mark_of(&pipeline), Some(mark));
+                }
+            }
+        };
+        tokio::task::JoinSet::from_iter((0..100).map(run))
+            .join_all()
+            .await;
+        let reopened = Witness::beside(&ledger, LedgerId::from_random([0; 8]));
+        assert_eq!(reopened.read(), witness.read());
+    }
 }
