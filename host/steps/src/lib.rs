@@ -29,4 +29,4 @@ pub use missing_fields::{MissingFields, RECORDS_BEFORE_QUESTION};
 pub use record::check_record;
 pub use rows::RowsOfEvents;
 pub use source::{Intake, Stepped};
-pub use weir_formats::{Mark, csv, guess, json, names, time::Order};
+pub use weir_formats::{Mark, csv, guess, json, names, plain, time::Order};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use regex_lite::Regex;
 use weir_sources::layout::{CellKind, MAX_FOOTER_LINES, Pattern};
-use weir_steps::csv;
+use weir_steps::{csv, plain};
 
 /// The number of first lines of a source that are examined.
 const FIRST_LINES: usize = 5000;
@@ -78,6 +78,9 @@ struct Line {
     filled: usize,
     /// The index of the first field that names a total.
     label: Option<usize>,
+    /// The numbers other than zero, with their columns. The first column is left out, because it
+    /// often counts the rows.
+    numbers: Vec<(usize, f64)>,
 }
 
 impl Line {
@@ -159,7 +162,7 @@ impl<'a> Shape<'a> {
         if line.label.is_some() {
             // One number may equal that of the row above by chance.
             let addends: usize = above.equal_in(line).sum();
-            let has_sums = addends >= Sums::numbers(line).count().clamp(1, 2);
+            let has_sums = addends >= line.numbers.len().clamp(1, 2);
             return has_sums || self.lacks(line).any(|it| it);
         }
         (self.is_sparse(line) && self.lacks_key(line))
@@ -179,14 +182,8 @@ struct Sum {
 }
 
 impl Sums {
-    /// The numbers of a line, with their columns. The first column often counts the rows.
-    fn numbers(line: &Line) -> impl Iterator<Item = (usize, f64)> {
-        let fields = line.fields.iter().enumerate().skip(1);
-        fields.filter_map(|(column, field)| Some((column, number(field).filter(|it| *it != 0.0)?)))
-    }
-
     fn add(&mut self, line: &Line) {
-        for (column, value) in Self::numbers(line) {
+        for &(column, value) in &line.numbers {
             let sum = self.0.entry(column).or_default();
             sum.value += value;
             sum.addends += 1;
@@ -195,7 +192,7 @@ impl Sums {
     }
 
     fn beside(&self, line: &Line) -> impl Iterator<Item = (f64, &Sum)> {
-        Self::numbers(line).filter_map(|(column, own)| Some((own, self.0.get(&column)?)))
+        (line.numbers.iter()).filter_map(|(column, own)| Some((*own, self.0.get(column)?)))
     }
 
     /// The number of addends of each sum that `line` has.
@@ -222,6 +219,8 @@ impl Sums {
 
 /// Whether a field is a short label such as `Grand total`. Chinese has no spaces between words.
 fn names_total(field: &str) -> bool {
+    // Nothing is left of a number, so the lower case of most fields needs no memory.
+    let field = field.trim_matches(|it: char| !it.is_alphabetic());
     let field = field.to_lowercase();
     let words = field.split(|it: char| !it.is_alphabetic());
     let mut words = words.filter(|word| !word.is_empty());
@@ -235,6 +234,9 @@ fn names_total(field: &str) -> bool {
 
 /// The value of a number or an amount, whichever decimal mark it has.
 fn number(field: &str) -> Option<f64> {
+    if let Some(plain) = plain::double(field.as_bytes()) {
+        return Some(plain);
+    }
     if !matches!(CellKind::of(field), CellKind::Integer | CellKind::Amount) {
         return None;
     }
@@ -283,7 +285,10 @@ impl Summaries {
                 .map(str::to_owned)
                 .collect()
         };
+        let numbers = fields.iter().map(|it| number(it).filter(|it| *it != 0.0));
+        let numbers = numbers.enumerate().skip(1);
         Line {
+            numbers: Vec::from_iter(numbers.filter_map(|(column, it)| Some((column, it?)))),
             filled: fields.iter().filter(|it| !it.trim().is_empty()).count(),
             label: fields.iter().position(|field| names_total(field)),
             fields,
