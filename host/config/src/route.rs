@@ -83,10 +83,13 @@ impl Draft {
         let skip = BTreeSet::from_iter(written.skip);
         let mut keeps_field = written.keep_field;
         let mut field = written.field;
+        let mut is_field_appended = false;
         if let SourceConfig::Kafka(kafka) = source? {
             keeps_field &= field.is_some() || kafka.table_field().is_some();
             kafka.route_by_table(skip.clone(), field.is_some());
             field = field.or(kafka.table_field().map(str::to_owned));
+            is_field_appended =
+                field.as_deref() == kafka.table_field() && !self.has(at_pipeline, "steps");
         }
         let Some(field) = field else {
             let message = "`route` needs `field`, because these records do not name a source table";
@@ -95,6 +98,7 @@ impl Draft {
         };
         let route = Route {
             field: field.clone(),
+            is_field_appended,
             pattern,
             skip,
             max_tables: written.max_tables,

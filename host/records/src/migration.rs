@@ -80,14 +80,34 @@ pub fn with_new_names<N: AsRef<NewNames>>(
     batch: &Batch,
     names_of: impl Fn(&[u8]) -> Option<N>,
 ) -> Option<Batch> {
+    with_new_values(batch, |record, out| {
+        record_with_new_names(record, names_of(record).as_ref().map(AsRef::as_ref), out);
+    })
+}
+
+/// Returns the batch without one field of its JSON records, as [`with_new_names`] would.
+/// `is_appended` says that the source has added this field to each record. Such a record is valid
+/// and compact, and has the field only once, so the last field can be cut off without a scan.
+pub fn without_field(batch: &Batch, name: &str, is_appended: bool) -> Option<Batch> {
+    let names = NewNames::from([(name.to_owned(), None)]);
+    with_new_values(batch, |record, out| {
+        if is_appended && let Some((others, _)) = json::quick::last_member(record, name) {
+            out.extend_from_slice(others);
+            out.push(b'}');
+        } else {
+            record_with_new_names(record, Some(&names), out);
+        }
+    })
+}
+
+/// Replaces each record that is not null with what `write` appends for it.
+fn with_new_values(batch: &Batch, write: impl Fn(&[u8], &mut Vec<u8>)) -> Option<Batch> {
     batch.ends.as_ref()?;
-    let mut values = ColumnBuilder::default();
+    let mut values = ColumnBuilder::with_room_for(batch);
     let mut out = Vec::new();
     for record in batch.values() {
         out.clear();
-        let names = record.and_then(&names_of);
-        let names = names.as_ref().map(AsRef::as_ref);
-        record_with_new_names(record.unwrap_or_default(), names, &mut out);
+        record.inspect(|record| write(record, &mut out));
         out.extend((batch.framing == Framing::LineFeed).then_some(b'\n'));
         values.push(record.map(|_| out.as_slice()));
     }

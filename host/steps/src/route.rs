@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use regex_lite::Regex;
-use weir_formats::{Field, Picker, Rows, Slot, Value};
+use weir_formats::{Field, Picker, Rows, Slot, Value, json};
 use weir_protocol::{Hash, MAX_NAME_BYTES, SinkId};
 use weir_records::{Batch, Format, Input};
 
@@ -17,6 +17,9 @@ const HASH_DIGITS: usize = 10;
 pub struct Route {
     /// The field whose value names a record's table, as the user wrote it.
     pub field: String,
+    /// Whether the source appends that field to each record, and no step follows. The records are
+    /// then valid, compact JSON.
+    pub is_field_appended: bool,
     /// The expression that a table's whole name must match.
     pub pattern: Regex,
     /// The tables whose records are left out.
@@ -86,6 +89,8 @@ pub type SinkTables = BTreeMap<SinkId, String>;
 #[derive(Debug)]
 pub struct TableReader {
     field: String,
+    /// Whether a record that ends with the field needs no scan.
+    reads_from_end: bool,
     of_value: (Picker, Slot),
     /// Reads the key of a tombstone, which is JSON whatever the format of values is.
     of_key: (Picker, Slot),
@@ -105,9 +110,21 @@ impl TableReader {
         };
         Ok(Self {
             field: field.to_owned(),
+            reads_from_end: false,
             of_value: wanting(of_value)?,
             of_key: wanting(Picker::json())?,
         })
+    }
+
+    /// Lets the reader skip the scan of a record, if this route's records allow that.
+    #[must_use]
+    pub fn for_route(self, route: &Route) -> Self {
+        // A path such as `a.b` means a nested field, which only a scan finds.
+        let is_outermost = self.of_value.1.field == Field::key(&self.field);
+        Self {
+            reads_from_end: route.is_field_appended && is_outermost,
+            ..self
+        }
     }
 
     /// Calls `with` with the table of a batch's record. The error says why the record names none.
@@ -133,7 +150,17 @@ impl TableReader {
             Some(_) => format!("its field `{field}` does not name a table"),
             None => format!("it is a tombstone, and its key has no field `{field}`"),
         };
+        let from_end = |value| {
+            let (_, written) = json::quick::last_member(value, field)?;
+            json::value(json::utf8(written).ok()?)
+        };
         let picked = match value {
+            Some(value)
+                if self.reads_from_end
+                    && let Some(last) = from_end(value) =>
+            {
+                last
+            }
             Some(value) => {
                 let (picker, slot) = &mut self.of_value;
                 picker.pick(value)?.get(slot)?

@@ -39,6 +39,7 @@ impl Routing {
     pub(crate) fn settings(&self) -> Route {
         Route {
             field: "table".to_owned(),
+            is_field_appended: false,
             pattern: "^[a-z0-9]+$".parse().unwrap(),
             skip: [SKIPPED_TABLE.to_owned()].into(),
             max_tables: self.tables.len(),

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use weir_records::Batch;
-use weir_records::migration::{NewNames, record_with_new_names, with_new_names};
+use weir_records::migration::{NewNames, record_with_new_names, without_field};
 use weir_records::schema::Schema;
 
 use super::generated::weir::table::versions;
@@ -43,10 +43,6 @@ impl Schemas {
         (field.is_automatic && !self.table.takes_version).then_some(&field.name)
     }
 
-    fn names_without_hidden(&self) -> Option<Arc<NewNames>> {
-        Some(NewNames::from([(self.hidden_field()?.to_owned(), None)]).into())
-    }
-
     /// The schema at a place in the running call, as this instance sees it.
     pub(crate) fn visible(&mut self, index: usize) -> Option<Arc<Schema>> {
         let schema = self.in_hand.get(index)?.clone()?;
@@ -59,18 +55,19 @@ impl Schemas {
 
     /// The batches as this instance gets them, or `None` if it gets them as they are.
     pub(crate) fn visible_batches(&self, batches: &[Batch]) -> Option<Vec<Batch>> {
-        let names = self.names_without_hidden()?;
-        let strip = |batch| with_new_names(batch, |_| Some(names.clone()));
+        let hidden = self.hidden_field()?;
+        // The source appends an automatic version only if no step rewrites the records.
+        let strip = |batch| without_field(batch, hidden, true);
         batches.iter().map(strip).collect()
     }
 
     /// The records that a probe may try, as this instance gets them.
     pub(crate) fn visible_first_records(&self) -> Vec<Vec<u8>> {
-        let names = self.names_without_hidden();
+        let names = (self.hidden_field()).map(|it| NewNames::from([(it.to_owned(), None)]));
         let records = self.table.facts.first_records.iter();
         Vec::from_iter(records.map(|record| {
             let mut out = Vec::new();
-            record_with_new_names(record, names.as_deref(), &mut out);
+            record_with_new_names(record, names.as_ref(), &mut out);
             out
         }))
     }

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use weir_protocol::{Generation, SinkId};
-use weir_records::migration::{NewNames, with_new_names};
+use weir_records::migration::without_field;
 use weir_records::schema::{self, Header, Memo, Schema};
 use weir_records::{Batch, Cause, Format, Input, PluginError};
+use weir_steps::route::Route;
 use weir_steps::{Inputs, Steps};
 
 use crate::base::growing_map::GrowingMap;
@@ -119,21 +120,24 @@ impl AwaitedSchemas {
 /// A field that no sink of records gets.
 #[derive(Debug)]
 pub(crate) struct OmittedField {
-    names: Arc<NewNames>,
+    name: String,
+    /// See [`Route::is_field_appended`].
+    is_appended: bool,
     memo: Mutex<Memo>,
 }
 
 impl OmittedField {
-    pub(crate) fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str, route: &Route) -> Self {
         Self {
-            names: NewNames::from([(name.to_owned(), None)]).into(),
+            name: name.to_owned(),
+            is_appended: route.is_field_appended,
             memo: Mutex::default(),
         }
     }
 
     fn removed_from(&self, schema: &Schema) -> Option<Arc<Schema>> {
         self.memo.lock().get(schema, |schema| {
-            Some(schema.filtered(|name| !self.names.contains_key(name)))
+            Some(schema.filtered(|name| name != self.name))
         })
     }
 }
@@ -199,7 +203,7 @@ impl SinkSchemas {
         let mut renamed = tracker.and_then(|it| it.with_current_names(sink, batch).map(Box::new));
         if let Some(omitted) = self.omitted_for(sink) {
             let whole = renamed.as_deref().unwrap_or(batch);
-            renamed = with_new_names(whole, |_| Some(omitted.names.clone())).map(Box::new);
+            renamed = without_field(whole, &omitted.name, omitted.is_appended).map(Box::new);
         } else if self.declared.get(sink).is_none() && !self.fixed.contains_key(sink) {
             return renamed;
         }

@@ -199,7 +199,7 @@ impl LaneWorker {
         let gate = match &context.router {
             Some(router) => {
                 let reader = table_reader(&router.route.field, &context.inputs.sinks)?;
-                Some(Gate::new(Some(reader)))
+                Some(Gate::new(Some(reader.for_route(&router.route))))
             }
             None => looks.then(|| Gate::new(None)),
         };

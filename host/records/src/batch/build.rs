@@ -50,6 +50,15 @@ pub struct ColumnBuilder {
 }
 
 impl ColumnBuilder {
+    /// An empty column with room for the values of a batch.
+    pub(crate) fn with_room_for(batch: &Batch) -> Self {
+        Self {
+            bytes: Vec::with_capacity(batch.bytes.len()),
+            ends: Vec::with_capacity(batch.count as usize),
+            absent: Vec::new(),
+        }
+    }
+
     /// Adds a value, or a null.
     pub fn push(&mut self, value: Option<&[u8]>) {
         match value {
@@ -140,11 +149,7 @@ impl Batch {
 
     /// The same as a column.
     pub fn column(&self) -> Column {
-        let mut column = ColumnBuilder {
-            bytes: Vec::with_capacity(self.bytes.len()),
-            ends: Vec::with_capacity(self.count as usize),
-            absent: Vec::new(),
-        };
+        let mut column = ColumnBuilder::with_room_for(self);
         self.values().for_each(|value| column.push(value));
         column.finish()
     }

@@ -7,6 +7,7 @@ mod definition;
 mod fakes;
 mod format;
 mod model;
+mod route;
 mod source;
 mod window;
 

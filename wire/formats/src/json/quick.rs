@@ -146,6 +146,19 @@ pub fn members<'a>(
     }
 }
 
+/// Reads an object from its end, and so checks nothing: the object must be valid. If it ends in
+/// `,"name":value}` and that value has no colon, this gives the bytes before the comma, and the value.
+#[inline]
+pub fn last_member<'a>(object: &'a [u8], name: &str) -> Option<(&'a [u8], &'a [u8])> {
+    let open = object.strip_suffix(b"}")?;
+    let (label, written) = open.split_at(open.iter().rposition(|byte| *byte == b':')? + 1);
+    let before = label.strip_suffix(b"\":")?.strip_suffix(name.as_bytes())?;
+    // A nested object would leave its closing brace after the value.
+    let is_outermost = value(written, 0)?.0 == written.len();
+    let needs_no_escape = plain_text(name.as_bytes(), 0) == name.len();
+    (is_outermost && needs_no_escape).then_some((before.strip_suffix(b",\"")?, written))
+}
+
 /// Skips white space and one mark.
 #[inline(always)]
 pub(super) fn behind(bytes: &[u8], at: usize, mark: u8) -> Option<usize> {

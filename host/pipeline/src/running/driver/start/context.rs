@@ -165,7 +165,8 @@ fn schemas(
             .settings
             .omitted_field
             .as_deref()
-            .map(OmittedField::new),
+            .zip(setup.settings.route.as_ref())
+            .map(|(name, route)| OmittedField::new(name, route)),
         generation,
         are_wanted: wanted_schemas(opened) >= Wanted::Columns,
     }
