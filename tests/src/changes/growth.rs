@@ -148,8 +148,11 @@ pub async fn copy(kills: usize) {
         {
             // On a busy machine, all kills would otherwise meet a host that still recovers.
             if round % 2 == 0 {
-                host.runs_until("the host decides an epoch", async || {
-                    project.last_epoch("shop-items") > decided
+                // The question about a null list can stop the pipeline before its first epoch.
+                // The run before the next comparison answers it.
+                let log = || std::fs::read_to_string(project.join("weir.log")).unwrap();
+                host.runs_until("the host decides an epoch, or asks", async || {
+                    project.last_epoch("shop-items") > decided || log().contains("sets the list")
                 })
                 .await;
             }
