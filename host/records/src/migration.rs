@@ -85,7 +85,9 @@ pub fn with_new_names<N: AsRef<NewNames>>(
     })
 }
 
-/// Returns the batch without one field of its JSON records, as [`with_new_names`] would.
+/// Copies a batch, and removes the top-level field `name` from each JSON record. Returns `None` if
+/// the batch has no record ends.
+///
 /// `is_appended` says that the source has added this field to each record. Such a record is valid
 /// and compact, and has the field only once, so the last field can be cut off without a scan.
 pub fn without_field(batch: &Batch, name: &str, is_appended: bool) -> Option<Batch> {
@@ -100,7 +102,8 @@ pub fn without_field(batch: &Batch, name: &str, is_appended: bool) -> Option<Bat
     })
 }
 
-/// Replaces each record that is not null with what `write` appends for it.
+/// Copies a batch with new values. `write` gets the old value of a record, and appends the new one
+/// to a buffer. A null value stays null. Returns `None` if the batch has no record ends.
 fn with_new_values(batch: &Batch, write: impl Fn(&[u8], &mut Vec<u8>)) -> Option<Batch> {
     batch.ends.as_ref()?;
     let mut values = ColumnBuilder::with_room_for(batch);

@@ -17,8 +17,8 @@ const HASH_DIGITS: usize = 10;
 pub struct Route {
     /// The field whose value names a record's table, as the user wrote it.
     pub field: String,
-    /// Whether the source appends that field to each record, and no step follows. The records are
-    /// then valid, compact JSON.
+    /// Whether the source appends `field` to each record, and the pipeline has no steps. The records
+    /// are then valid, compact JSON.
     pub is_field_appended: bool,
     /// The expression that a table's whole name must match.
     pub pattern: Regex,
@@ -116,9 +116,10 @@ impl TableReader {
         })
     }
 
-    /// Lets the reader skip the scan of a record, if this route's records allow that.
+    /// If the source appends the routing field to each record, the returned reader takes the table's
+    /// name from the end of the record. It then neither scans nor validates the other fields.
     #[must_use]
-    pub fn for_route(self, route: &Route) -> Self {
+    pub fn reading_from_end_if_safe(self, route: &Route) -> Self {
         // A path such as `a.b` means a nested field, which only a scan finds.
         let is_outermost = self.of_value.1.field == Field::key(&self.field);
         Self {

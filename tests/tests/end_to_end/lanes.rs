@@ -93,7 +93,8 @@ async fn start_two_epochs(orders: &Orders) -> Host {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_epoch_is_written_while_a_target_takes_its_time_to_prepare_the_one_before() {
-    // After a stall, the source catches up at once. The limit leaves records for a second epoch.
+    // On a busy machine, the source can fall behind its `rate`, and then deliver all overdue records
+    // at once. `records: 5_000` keeps the first epoch from taking the whole input.
     let orders = Orders::new(40_000, ", rate: 20_000", "interval: 200ms, records: 5_000").await;
     let host = start_two_epochs(&orders).await;
     orders.emulator.release_held_loads().await;

@@ -56,7 +56,8 @@ impl Schemas {
     /// The batches as this instance gets them, or `None` if it gets them as they are.
     pub(crate) fn visible_batches(&self, batches: &[Batch]) -> Option<Vec<Batch>> {
         let hidden = self.hidden_field()?;
-        // The source appends an automatic version only if no step rewrites the records.
+        // A hidden version is always one that the source has appended, and Weir adds it only if no
+        // step rewrites the records.
         let strip = |batch| without_field(batch, hidden, true);
         batches.iter().map(strip).collect()
     }

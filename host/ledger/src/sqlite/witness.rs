@@ -25,15 +25,16 @@ const LOCK_PAUSE: Duration = Duration::from_millis(1);
 #[derive(Clone, Debug)]
 pub(super) struct Witness {
     path: PathBuf,
-    /// Its lock keeps this process from reading the file while it writes it.
+    /// The mutex keeps one thread from reading the file while another thread writes it.
     contents: Arc<Mutex<Contents>>,
-    /// The marks that are not written yet. The next write takes all of them, because its cost grows
-    /// with the number of pipelines.
+    /// The marks that are not written yet. The next write takes all of them, because each write
+    /// serializes and hashes the marks of every pipeline.
     waiting: Arc<Mutex<Marks>>,
     told: Arc<AtomicBool>,
 }
 
-/// A witness file as it was last read or written.
+/// Caches the text of a witness file and the marks in it, so that an unchanged file is not parsed
+/// again.
 #[derive(Debug, Default)]
 struct Contents {
     text: String,
@@ -41,7 +42,7 @@ struct Contents {
 }
 
 impl Contents {
-    /// Reads the file. It has no marks if it is missing, or was torn by a crash.
+    /// Reads the file, and returns its marks. A missing or half-written file has none.
     fn refresh(&mut self, path: &Path) -> &Marks {
         let text = fs::read_to_string(path).unwrap_or_default();
         if text != self.text {
@@ -111,8 +112,8 @@ impl Witness {
         }
     }
 
-    /// Keeps the marks of other pipelines, because other processes such as `weir resolve` also
-    /// write this file.
+    /// Adds the waiting marks to the file. It first reads the file again, because other processes
+    /// such as `weir resolve` also write it.
     fn write_waiting(&self) -> io::Result<()> {
         let contents = &mut *lock(&self.contents);
         let new = std::mem::take(&mut *lock(&self.waiting));

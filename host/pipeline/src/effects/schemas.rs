@@ -121,7 +121,7 @@ impl AwaitedSchemas {
 #[derive(Debug)]
 pub(crate) struct OmittedField {
     name: String,
-    /// See [`Route::is_field_appended`].
+    /// Whether the source has appended this field to each record, so that removing it needs no scan.
     is_appended: bool,
     memo: Mutex<Memo>,
 }

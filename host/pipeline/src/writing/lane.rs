@@ -199,7 +199,9 @@ impl LaneWorker {
         let gate = match &context.router {
             Some(router) => {
                 let reader = table_reader(&router.route.field, &context.inputs.sinks)?;
-                Some(Gate::new(Some(reader.for_route(&router.route))))
+                Some(Gate::new(Some(
+                    reader.reading_from_end_if_safe(&router.route),
+                )))
             }
             None => looks.then(|| Gate::new(None)),
         };

@@ -50,7 +50,7 @@ pub struct ColumnBuilder {
 }
 
 impl ColumnBuilder {
-    /// An empty column with room for the values of a batch.
+    /// Creates an empty builder whose buffers are large enough for a copy of the batch's values.
     pub(crate) fn with_room_for(batch: &Batch) -> Self {
         Self {
             bytes: Vec::with_capacity(batch.bytes.len()),

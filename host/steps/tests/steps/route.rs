@@ -1,4 +1,5 @@
-//! Compares the quick ways for a field that the source has appended with the scans that they replace.
+//! Weir reads and removes an appended field, such as `__table`, from the end of a record. These tests
+//! check that this gives the same table and the same row as a scan of the whole record.
 
 use serde_json::{Value, json};
 use weir_records::migration::without_field;
@@ -18,7 +19,9 @@ fn reader(field: &str, is_field_appended: bool) -> TableReader {
         max_tables: 1,
         buffer_bytes: 1,
     };
-    TableReader::new(field, &JSON).unwrap().for_route(&route)
+    TableReader::new(field, &JSON)
+        .unwrap()
+        .reading_from_end_if_safe(&route)
 }
 
 fn without(record: &str, field: &str, is_appended: bool) -> Vec<u8> {

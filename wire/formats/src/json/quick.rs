@@ -146,8 +146,9 @@ pub fn members<'a>(
     }
 }
 
-/// Reads an object from its end, and so checks nothing: the object must be valid. If it ends in
-/// `,"name":value}` and that value has no colon, this gives the bytes before the comma, and the value.
+/// Reads the last member of a JSON object without a scan, so the caller must know that the object is
+/// valid. If it ends in `,"name":value}` and that value has no colon, this returns the bytes before
+/// the comma, and the value.
 #[inline]
 pub fn last_member<'a>(object: &'a [u8], name: &str) -> Option<(&'a [u8], &'a [u8])> {
     let open = object.strip_suffix(b"}")?;

@@ -219,7 +219,7 @@ impl Sums {
 
 /// Whether a field is a short label such as `Grand total`. Chinese has no spaces between words.
 fn names_total(field: &str) -> bool {
-    // Nothing is left of a number, so the lower case of most fields needs no memory.
+    // Trimming turns a number into an empty string, for which `to_lowercase` allocates nothing.
     let field = field.trim_matches(|it: char| !it.is_alphabetic());
     let field = field.to_lowercase();
     let words = field.split(|it: char| !it.is_alphabetic());
