@@ -51,9 +51,9 @@ impl Routed {
         self.0.run(code).await
     }
 
-    /// Each visible record as `TABLE:ID`, sorted.
-    fn shown(&self) -> Vec<String> {
-        let mut shown = Vec::new();
+    /// Each visible record, with the name of its table.
+    fn visible_records(&self) -> Vec<(String, Value)> {
+        let mut records = Vec::new();
         for file in self.0.join("out").read_dir().unwrap().map(Result::unwrap) {
             let name = file.file_name().into_string().unwrap();
             let Some((table, _)) = name.split_once(".part").filter(|_| !name.starts_with('.'))
@@ -61,9 +61,20 @@ impl Routed {
                 continue;
             };
             for line in std::fs::read_to_string(file.path()).unwrap().lines() {
-                shown.push(format!("{table}:{}", line.parse::<Value>().unwrap()["id"]));
+                records.push((table.to_owned(), line.parse().unwrap()));
             }
         }
+        records
+    }
+
+    /// Each visible record as `TABLE:ID`, sorted.
+    fn shown(&self) -> Vec<String> {
+        let records = self.visible_records();
+        let mut shown = Vec::from_iter(
+            records
+                .iter()
+                .map(|(table, record)| format!("{table}:{}", record["id"])),
+        );
         shown.sort();
         shown
     }
@@ -153,6 +164,25 @@ async fn a_record_without_a_valid_table_is_a_bad_record_and_can_be_replayed() {
             &["names the table c", "is still rejected"],
         );
         assert_eq!(routed.shown(), ["a:1", "a:4", "b:2", "b:3"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_removes_the_routing_field_as_the_pipeline_does() {
+    let routed = Routed::new();
+    let keys = |pattern: &str| {
+        format!("route: {{ field: kind, keep_field: false, pattern: '{pattern}' }}, {LETTERS}")
+    };
+    routed.send("1", &[(1, "a"), (2, "b")]);
+    routed.run(&keys("a"), 0).await;
+    routed.send("2", &[(3, "b")]);
+    routed.run(&keys("a|b"), 0).await;
+
+    let replayed = weir(&routed.0.join("weir.yaml"), &["replay", "events"]).await;
+    assert_eq!(replayed.code, Some(0), "{}", replayed.stderr);
+    assert_eq!(routed.shown(), ["a:1", "b:2", "b:3"]);
+    for (table, record) in routed.visible_records() {
+        assert_eq!(record, json!({ "id": record["id"] }), "in table {table}");
     }
 }
 

@@ -127,10 +127,12 @@ pub(crate) struct OmittedField {
 }
 
 impl OmittedField {
-    pub(crate) fn new(name: &str, route: &Route) -> Self {
+    /// A replay or a fix has no `route`, because it writes to one sink. Its records still have the
+    /// field, at any position.
+    pub(crate) fn new(name: &str, route: Option<&Route>) -> Self {
         Self {
             name: name.to_owned(),
-            is_appended: route.is_field_appended,
+            is_appended: route.is_some_and(|route| route.is_field_appended),
             memo: Mutex::default(),
         }
     }

@@ -165,8 +165,7 @@ fn schemas(
             .settings
             .omitted_field
             .as_deref()
-            .zip(setup.settings.route.as_ref())
-            .map(|(name, route)| OmittedField::new(name, route)),
+            .map(|name| OmittedField::new(name, setup.settings.route.as_ref())),
         generation,
         are_wanted: wanted_schemas(opened) >= Wanted::Columns,
     }
