@@ -1,6 +1,8 @@
 //! Quotes text for SQL. Every name and value from outside passes through here. It relies on the
 //! session's `utf8mb4`, and on its `sql_mode` without `NO_BACKSLASH_ESCAPES`.
 
+use weir_sdk::formats::{search, short};
+
 pub(crate) fn name(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
@@ -24,21 +26,21 @@ pub(crate) fn text(text: &str) -> String {
 }
 
 /// Appends a string literal.
-#[inline]
 pub(crate) fn write_text(text: &[u8], out: &mut Vec<u8>) -> Result<(), weir_table::Misfit> {
+    if !short::is_ascii(text) {
+        str::from_utf8(text).map_err(|_| "the text is not valid UTF-8")?;
+    }
     out.push(b'\'');
-    if text
-        .iter()
-        .all(|byte| matches!(byte, 1..=0x7f) && !matches!(byte, b'\'' | b'\\'))
-    {
-        out.extend_from_slice(text);
-    } else {
-        escape(
-            str::from_utf8(text)
-                .map_err(|_| "the text is not valid UTF-8")?
-                .as_bytes(),
-            out,
-        );
+    let (start, end) = (out.len(), out.len() + text.len());
+    short::append(out, text);
+    // The searches need sixteen bytes for their vector instructions, so they run over the copy. The
+    // two quotes end them in their first step.
+    out.extend(*b"'\"");
+    let special = search::plain_text(out, start).min(search::byte(out, start, b'\''));
+    out.truncate(end);
+    if special < end {
+        out.truncate(start);
+        escape(text, out);
     }
     out.push(b'\'');
     Ok(())
@@ -51,5 +53,23 @@ fn escape(text: &[u8], out: &mut Vec<u8>) {
             0 => out.extend_from_slice(b"\\0"),
             _ => out.push(byte),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_special_character_is_escaped_at_each_place_of_a_text() {
+        for special in ["'", "\\", "\0", "\"", "\n", "é", ""] {
+            for (before, after) in (0..40).flat_map(|one| (0..20).map(move |other| (one, other))) {
+                let value = ["a".repeat(before), "b".repeat(after)].join(special);
+                let mut out = b"('\\\\',".to_vec();
+                assert!(write_text(value.as_bytes(), &mut out).is_ok());
+                assert_eq!(out, format!("('\\\\',{}", text(&value)).as_bytes());
+            }
+        }
+        assert!(write_text(b"caf\xe9", &mut Vec::new()).is_err());
     }
 }

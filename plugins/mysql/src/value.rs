@@ -9,7 +9,7 @@ use weir_sdk::error::refused;
 use weir_sdk::table::geometry::Geometry;
 use weir_table::changes::Part;
 use weir_table::model::Scalar;
-use weir_table::number::Guard;
+use weir_table::number::{Guard, with_point};
 use weir_table::time::Shape;
 use weir_table::{DecimalMark, Fill, bytes};
 
@@ -199,25 +199,31 @@ impl Type {
     }
 
     /// Appends a string or a CSV field.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn write_string(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
-        if matches!(self.rule, Rule::Number { .. })
-            && (self.decimal_mark.is_some() || value.contains(&b','))
-        {
-            return self.write(
-                weir_table::number::with_point(value, self.decimal_mark)?.as_bytes(),
-                out,
-            );
+        match &self.rule {
+            Rule::Text => write_text(value, out),
+            Rule::Number { .. } if self.decimal_mark.is_some() || value.contains(&b',') => {
+                self.write(with_point(value, self.decimal_mark)?.as_bytes(), out)
+            }
+            _ => self.write(value, out),
         }
-        self.write(value, out)
     }
 
     /// Appends a number or a boolean of JSON, or the text of a JSON column.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         match &self.rule {
             Rule::Number { kind, round } => kind.write(value, *round, out),
             Rule::Time(column) => column.write(value, out),
+            _ => self.write_other(value, out),
+        }
+    }
+
+    /// Appends a value that is neither a number nor a time. Inlined, this would slow those down.
+    #[inline(never)]
+    fn write_other(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
+        match &self.rule {
             Rule::Geometry => write_geometry(value, out),
             Rule::Set(members)
                 if !value.is_empty()
@@ -238,13 +244,7 @@ impl Type {
             Rule::Json {
                 checks_numbers: true,
             } => json::write(value, out),
-            Rule::Text
-            | Rule::Char
-            | Rule::Parsed
-            | Rule::Enum(_)
-            | Rule::Set(_)
-            | Rule::Year
-            | Rule::Json { .. } => write_text(value, out),
+            _ => write_text(value, out),
         }
     }
 }

@@ -2,8 +2,8 @@
 //! this to the server: servers guess at `01/02/03`, accept `today`, and silently drop the parts
 //! that a column lacks.
 
-use weir_formats::Number;
 use weir_formats::time::{Clock, Order, Parts, Problem, TimeZone, Unit, Zone};
+use weir_formats::{Number, short};
 
 use super::Misfit;
 use super::model::Spelling;
@@ -122,8 +122,8 @@ impl Shape {
     pub fn write(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), Misfit> {
         match self.fast_path(value) {
             Some((kept, added)) => {
-                out.extend_from_slice(kept);
-                out.extend_from_slice(added.as_bytes());
+                short::append(out, kept);
+                short::append(out, added.as_bytes());
             }
             None => out.extend_from_slice(self.read(value)?.to_string().as_bytes()),
         }

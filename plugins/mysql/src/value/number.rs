@@ -1,6 +1,7 @@
 //! Writes numbers. The server would round them to integers and floats without a warning.
 
-use weir_sdk::formats::Number;
+use weir_sdk::formats::json::quick;
+use weir_sdk::formats::{Number, short};
 use weir_table::bytes::bits_from_base64;
 use weir_table::model::boolean;
 use weir_table::number::{NO_NUMBER, check_float, check_scale, integer};
@@ -25,15 +26,23 @@ pub(super) enum Numeric {
 
 impl Numeric {
     /// Appends a number. Most are plain, like `-12` or `1.50`, and are copied unchanged.
-    #[inline]
     pub(super) fn write(self, value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
-        match (self, plain_decimals(value)) {
-            (Self::Integer, Some(0)) => {}
-            (Self::Decimal(scale), Some(decimals)) if decimals <= scale => {}
-            _ => return self.write_checked(value.trim_ascii(), round, out),
+        let start = out.len();
+        short::append(out, value);
+        // The comma ends the search for digits in its first step.
+        out.push(b',');
+        let decimals = quick::digits(out, start)
+            .filter(|digits| digits.end - start == value.len() && value.len() <= MAX_PLAIN_BYTES)
+            .map(|digits| digits.decimals);
+        out.pop();
+        match (self, decimals) {
+            (Self::Integer, Some(0)) => Ok(()),
+            (Self::Decimal(scale), Some(decimals)) if decimals <= scale => Ok(()),
+            _ => {
+                out.truncate(start);
+                self.write_checked(value.trim_ascii(), round, out)
+            }
         }
-        out.extend_from_slice(value);
-        Ok(())
     }
 
     #[inline(never)]
@@ -113,21 +122,4 @@ pub(crate) fn write_bits(base64: &[u8], out: &mut Vec<u8>) -> Checked {
             .ok_or("a BIT column needs a number, or Debezium's bits in base64")?,
     );
     Ok(())
-}
-
-/// The number of decimals, if the value is spelled like `-12` or `1.50`.
-#[inline]
-fn plain_decimals(value: &[u8]) -> Option<usize> {
-    let size = value.strip_prefix(b"-").unwrap_or(value);
-    let (whole, rest) = size.split_at(size.iter().take_while(|byte| byte.is_ascii_digit()).count());
-    match rest {
-        _ if whole.is_empty() || value.len() > MAX_PLAIN_BYTES => None,
-        [] => Some(0),
-        [b'.', fraction @ ..]
-            if !fraction.is_empty() && fraction.iter().all(u8::is_ascii_digit) =>
-        {
-            Some(fraction.len())
-        }
-        _ => None,
-    }
 }

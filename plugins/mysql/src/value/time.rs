@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::io::Write as _;
 
+use weir_sdk::formats::short;
 use weir_table::time::Shape;
 use weir_table::zone::TableZone;
 
@@ -43,7 +44,6 @@ impl TimeColumn {
         }
     }
 
-    #[inline]
     pub(super) fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         let shape = self.shape;
         let (excess, value) = value.split_at(if shape.date {
@@ -52,7 +52,7 @@ impl TimeColumn {
             excess_of_duration(value)
         });
         out.push(b'\'');
-        out.extend_from_slice(excess);
+        short::append(out, excess);
         let start = out.len();
         match self.session_offset {
             Some(_) => shape.write_instant(value, &self.zone, out),
