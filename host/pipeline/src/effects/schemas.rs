@@ -127,8 +127,8 @@ pub(crate) struct OmittedField {
 }
 
 impl OmittedField {
-    /// A replay or a fix has no `route`, because it writes to one sink. Its records still have the
-    /// field, at any position.
+    /// A replay of dead letters has no `route`, and neither has a run of `weir compare --fix`.
+    /// Their records still have the field, at any position.
     pub(crate) fn new(name: &str, route: Option<&Route>) -> Self {
         Self {
             name: name.to_owned(),

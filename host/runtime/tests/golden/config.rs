@@ -122,12 +122,15 @@ impl Variables for CaseVariables {
     }
 }
 
+fn described_plugins() -> Described {
+    let file = super::root().join("tests/golden/config/catalog.json");
+    Described(serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap())
+}
+
 #[test]
 fn everything_that_is_wrong_with_a_configuration_is_said_at_once_with_its_place() {
     let cases = super::root().join("tests/golden/config");
-    let catalog: BTreeMap<String, Entry> =
-        serde_json::from_str(&fs::read_to_string(cases.join("catalog.json")).unwrap()).unwrap();
-    let catalog = Described(catalog);
+    let catalog = described_plugins();
     let mut folders: Vec<_> = fs::read_dir(&cases)
         .unwrap()
         .map(|entry| entry.unwrap().path())
@@ -267,6 +270,31 @@ fn accepted(config: &Config) -> String {
         }
     }
     text
+}
+
+#[test]
+fn a_route_reads_from_the_end_of_a_record_only_if_the_source_has_appended_its_field() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("weir.yaml");
+    for (changes, keys, expected) in [
+        ("changes: canal", "route: {}", true),
+        ("changes: canal", "route: {}, steps: []", false),
+        ("changes: canal", "route: { field: kind }", false),
+        ("", "route: { field: __table }", false),
+    ] {
+        let yaml = format!(
+            "pipelines: {{ shop: {{ {keys}, source: {{ kafka: {{ brokers: ['127.0.0.1:9092'], \
+             topics: [all], format: json, {changes} }} }}, sinks: {{ out: {{ plugin: doris, \
+             config: {{ fe: ['http://127.0.0.1:8030'], database: d, table: '${{route}}', user: u \
+             }}, grant: {{ http: ['127.0.0.1:8030'] }} }} }} }} }}"
+        );
+        fs::write(&file, yaml).unwrap();
+        let config = check(&file, &CaseVariables(BTreeMap::new()), &described_plugins())
+            .unwrap_or_else(|report| panic!("{}", report.plain()));
+        let settings = &config.pipelines.values().next().unwrap().settings;
+        let route = settings.route.as_ref().unwrap();
+        assert_eq!(route.is_field_appended, expected, "{changes}, {keys}");
+    }
 }
 
 #[test]
