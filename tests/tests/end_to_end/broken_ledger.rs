@@ -270,11 +270,33 @@ mod on_release_build {
 mod outages_long {
     use super::*;
 
+    /// A host moves its log into the main file when decisions pause, as they may on a busy machine.
+    /// So this tries again until the main file has stayed the same for several epochs.
+    async fn kill_with_decisions_only_in_the_log(orders: &Orders) {
+        let main_file = || std::fs::read(ledger(orders)).unwrap();
+        for _ in 0..10 {
+            let mut host = running(orders).await;
+            let before = main_file();
+            // The first new records may be from an epoch that was decided earlier.
+            for _ in 0..3 {
+                let visible = orders.visible().await;
+                eventually("another epoch is visible", async || {
+                    orders.visible().await > visible
+                })
+                .await;
+            }
+            assert!(host.kill().await);
+            if main_file() == before {
+                return;
+            }
+        }
+        panic!("the host has moved its log in each of ten runs");
+    }
+
     #[tokio::test(flavor = "multi_thread")]
     async fn a_ledger_whose_log_was_lost_is_older_than_the_target_and_says_so() {
         let orders = orders().await;
-        let mut host = running(&orders).await;
-        assert!(host.kill().await);
+        kill_with_decisions_only_in_the_log(&orders).await;
         let kept = keep(&orders);
         assert!(
             std::fs::metadata(kept.join("weir.db-wal")).unwrap().len() > 0,
