@@ -33,8 +33,8 @@ pub(crate) fn write_text(text: &[u8], out: &mut Vec<u8>) -> Result<(), weir_tabl
     out.push(b'\'');
     let (start, end) = (out.len(), out.len() + text.len());
     short::append(out, text);
-    // The searches need sixteen bytes for their vector instructions, so they run over the copy. The
-    // two quotes end them in their first step.
+    // Scan the copy, because a vector search needs a buffer of at least sixteen bytes. The two
+    // quotes are sentinels, one for each search: without a match, a search takes its slower path.
     out.extend(*b"'\"");
     let special = search::plain_text(out, start).min(search::byte(out, start, b'\''));
     out.truncate(end);

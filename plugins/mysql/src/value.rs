@@ -220,7 +220,8 @@ impl Type {
         }
     }
 
-    /// Appends a value that is neither a number nor a time. Inlined, this would slow those down.
+    /// Appends a value for one of the rarer column types. This function is not inlined, so that the
+    /// loop over a row's values stays small and fast.
     #[inline(never)]
     fn write_other(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         match &self.rule {
@@ -244,7 +245,14 @@ impl Type {
             Rule::Json {
                 checks_numbers: true,
             } => json::write(value, out),
-            _ => write_text(value, out),
+            Rule::Text
+            | Rule::Char
+            | Rule::Parsed
+            | Rule::Enum(_)
+            | Rule::Set(_)
+            | Rule::Year
+            | Rule::Json { .. } => write_text(value, out),
+            Rule::Number { .. } | Rule::Time(_) => self.write(value, out),
         }
     }
 }

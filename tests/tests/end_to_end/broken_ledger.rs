@@ -270,14 +270,16 @@ mod on_release_build {
 mod outages_long {
     use super::*;
 
-    /// A host moves its log into the main file when decisions pause, as they may on a busy machine.
-    /// So this tries again until the main file has stayed the same for several epochs.
+    /// Runs and kills a host, so that its last checkpoints are only in SQLite's write-ahead log.
+    /// A busy machine can delay checkpoints, and the host then copies that log into `weir.db`. This
+    /// function tries again if that has happened.
     async fn kill_with_decisions_only_in_the_log(orders: &Orders) {
         let main_file = || std::fs::read(ledger(orders)).unwrap();
         for _ in 0..10 {
             let mut host = running(orders).await;
             let before = main_file();
-            // The first new records may be from an epoch that was decided earlier.
+            // Wait for three commits, because the first may complete a checkpoint that `weir.db`
+            // already has.
             for _ in 0..3 {
                 let visible = orders.visible().await;
                 eventually("another epoch is visible", async || {

@@ -127,8 +127,8 @@ pub(crate) struct OmittedField {
 }
 
 impl OmittedField {
-    /// A replay of dead letters has no `route`, and neither has a run of `weir compare --fix`.
-    /// Their records still have the field, at any position.
+    /// `route` is `None` in a replay of dead letters and in `weir compare --fix`. There, the field
+    /// may be anywhere in a record, so removing it takes a scan.
     pub(crate) fn new(name: &str, route: Option<&Route>) -> Self {
         Self {
             name: name.to_owned(),

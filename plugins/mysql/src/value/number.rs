@@ -29,7 +29,8 @@ impl Numeric {
     pub(super) fn write(self, value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
         let start = out.len();
         short::append(out, value);
-        // The comma ends the search for digits in its first step.
+        // Scan the copy, because a vector search needs a buffer of at least sixteen bytes. The
+        // comma is a sentinel: without a match, the search would take its slower path.
         out.push(b',');
         let decimals = quick::digits(out, start)
             .filter(|digits| digits.end - start == value.len() && value.len() <= MAX_PLAIN_BYTES)
