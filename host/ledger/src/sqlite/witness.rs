@@ -42,6 +42,15 @@ struct Contents {
 }
 
 impl Contents {
+    /// Returns the file's marks, after waiting for a write by another process to end.
+    fn read(&mut self, path: &Path) -> &Marks {
+        let file = File::open(path);
+        if let Ok(file) = &file {
+            lock_briefly(|| file.try_lock_shared());
+        }
+        self.refresh(path)
+    }
+
     /// Reads the file, and returns its marks. A missing or half-written file has none.
     fn refresh(&mut self, path: &Path) -> &Marks {
         let text = fs::read_to_string(path).unwrap_or_default();
@@ -70,20 +79,17 @@ impl Witness {
     }
 
     pub(super) fn read(&self) -> Marks {
-        lock(&self.contents).refresh(&self.path).clone()
+        lock(&self.contents).read(&self.path).clone()
     }
 
     pub(super) fn mark_of(&self, pipeline: &PipelineId) -> Option<ProgressMark> {
-        lock(&self.contents)
-            .refresh(&self.path)
-            .get(pipeline)
-            .copied()
+        lock(&self.contents).read(&self.path).get(pipeline).copied()
     }
 
     /// The paths of the other witness files in this folder that show a checkpoint of `pipeline`.
     pub(super) fn others_with(&self, pipeline: &PipelineId) -> Vec<String> {
         let has_checkpoint = |path: &PathBuf| {
-            let mark = Contents::default().refresh(path).get(pipeline).copied();
+            let mark = Contents::default().read(path).get(pipeline).copied();
             mark.is_some_and(|mark| mark.head.epoch > Epoch::GENESIS)
         };
         let entries = self.path.parent().and_then(|it| fs::read_dir(it).ok());
@@ -125,7 +131,7 @@ impl Witness {
             .create(true)
             .truncate(false)
             .open(&self.path)?;
-        if !lock_briefly(&file) {
+        if !lock_briefly(|| file.try_lock()) {
             return Ok(());
         }
         contents.refresh(&self.path);
@@ -149,11 +155,12 @@ fn parse_marks(text: &str) -> Option<Marks> {
     is_whole.then(|| serde_json::from_str(marks).ok())?
 }
 
-/// Keeps other processes from reading a half-written file. Returns false if another process keeps
-/// the lock, perhaps because it is frozen. A mark that is left out only makes the witness lag.
-fn lock_briefly(file: &File) -> bool {
+/// Locks the witness file with `try_lock`, so that no process reads it while another one writes it.
+/// Returns false if another process keeps the lock, perhaps because it is frozen. A reader then
+/// goes on without the lock. A writer leaves its marks out, which only makes the witness lag.
+fn lock_briefly(try_lock: impl Fn() -> Result<(), TryLockError>) -> bool {
     for _ in 0..LOCK_TRIES {
-        match file.try_lock() {
+        match try_lock() {
             Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_PAUSE),
             // Some file systems have no locks.
             Ok(()) | Err(TryLockError::Error(_)) => return true,
@@ -170,6 +177,14 @@ mod tests {
 
     use super::*;
 
+    fn mark(repairs: u64) -> ProgressMark {
+        ProgressMark {
+            generation: Generation(1),
+            head: Head::GENESIS,
+            repairs,
+        }
+    }
+
     #[tokio::test(flavor = "multi_thread")]
     async fn a_written_mark_is_found_while_other_pipelines_write_theirs() {
         let folder = tempfile::tempdir().unwrap();
@@ -180,13 +195,8 @@ mod tests {
             let pipeline = format!("orders-{number}").parse().unwrap();
             async move {
                 for repairs in 0..30 {
-                    let mark = ProgressMark {
-                        generation: Generation(1),
-                        head: Head::GENESIS,
-                        repairs,
-                    };
-                    witness.write(&pipeline, mark).await;
-                    assert_eq!(witness.mark_of(&pipeline), Some(mark));
+                    witness.write(&pipeline, mark(repairs)).await;
+                    assert_eq!(witness.mark_of(&pipeline), Some(mark(repairs)));
                 }
             }
         };
@@ -195,5 +205,26 @@ mod tests {
             .await;
         let reopened = Witness::beside(&ledger, LedgerId::from_random([0; 8]));
         assert_eq!(reopened.read(), witness.read());
+    }
+
+    /// Two witnesses share only the file, as those of two processes do.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_written_mark_is_found_while_another_process_writes_the_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let ledger = folder.path().join("weir.db");
+        let open = || Witness::beside(&ledger, LedgerId::from_random([0; 8]));
+        let (writer, reader) = (open(), open());
+        let pipeline: PipelineId = "orders".parse().unwrap();
+        writer.write(&pipeline, mark(0)).await;
+        let written = pipeline.clone();
+        let writing = tokio::spawn(async move {
+            for repairs in 0..2000 {
+                writer.write(&written, mark(repairs)).await;
+            }
+        });
+        while !writing.is_finished() {
+            assert!(reader.mark_of(&pipeline).is_some());
+        }
+        writing.await.unwrap();
     }
 }
