@@ -93,6 +93,21 @@ def test_every_wait_ends_before_the_call_limit(host: Host, timeout: int | None) 
     assert max(host.waits_ns) < 3000 * 10**9
 
 
+@pytest.mark.parametrize(("timeout", "names_limit"), [(None, True), (10**6, True), (1, False)])
+def test_an_error_names_the_call_limit_if_that_ended_the_wait(
+    timeout: int | None, names_limit: bool
+) -> None:
+    with connected() as connection:
+        connection.settimeout(timeout)
+        with pytest.raises(TimeoutError) as caught:
+            connection.recv(1)
+    of_library = ConnectionError("network error")
+    of_library.__cause__ = caught.value
+    error = explain(of_library, simple_sink(print))
+    assert isinstance(error, weir.Unavailable)
+    assert ("`limits.call`" in str(error)) == names_limit
+
+
 def test_select_finds_the_ready_sockets(host: Host) -> None:
     with connected() as connection:
         number = connection.fileno()

@@ -25,9 +25,16 @@ NATIVE_LOADERS = {"_ctypes", "_cffi_backend"}
 UNKNOWN_ENCODING = "unknown encoding: "
 
 
+class CallTimeoutError(TimeoutError):
+    """The SDK has ended a wait, because the call's time is nearly over."""
+
+
 def advice(causes: Sequence[BaseException]) -> str:
     """The first cause is the outermost. The result is empty for an ordinary failure."""
     for cause in causes:
+        # Many libraries report a time-out as a mere network error.
+        if isinstance(cause, CallTimeoutError):
+            return "The call has used most of `limits.call`; raise that limit if the target is slow"
         frames = traceback.walk_tb(cause.__traceback__)
         modules = [frame.f_globals.get("__name__", "") for frame, _ in frames]
         if isinstance(cause, ImportError) and cause.name:

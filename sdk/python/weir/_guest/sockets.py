@@ -11,6 +11,7 @@ import weakref
 from collections.abc import Iterable
 from typing import Any, Protocol
 
+from ..hints import CallTimeoutError
 from . import addresses, pairs
 from .connection import Connection
 from .streams import Reader, Writer, deadline, ready
@@ -293,12 +294,12 @@ def select(
                 pollables.append(pollable)
             else:
                 found[writing].append(item)
-    is_cut_short = deadline.limit(timeout) != timeout
+    is_cut_short = deadline.shortens(timeout)
     for index in ready(pollables, 0 if any(found) else timeout):
         item, result = waiting[index]
         result.append(item)
     if is_cut_short and not any(found):
-        raise TimeoutError("timed out")
+        raise CallTimeoutError("timed out")
     return found
 
 

@@ -12,6 +12,8 @@ from typing import Any
 from componentize_py_types import Err
 from wit_world.imports import monotonic_clock, poll, streams
 
+from ..hints import CallTimeoutError
+
 # Network waits end after this share of the call limit, so that the sink can still answer.
 NETWORK_SHARE = 0.8
 MAX_READ_BYTES = 256 * 1024
@@ -32,6 +34,10 @@ class Deadline:
         """Shortens a time-out to the time that is left."""
         left = max(0.0, self._end - time.monotonic())
         return left if timeout is None else min(timeout, left)
+
+    def shortens(self, timeout: float | None) -> bool:
+        """Whether a wait that begins now would end at the deadline, and not at its time-out."""
+        return self.limit(timeout) != timeout
 
 
 deadline = Deadline()
@@ -71,11 +77,12 @@ def ready(pollables: Sequence[poll.Pollable], timeout: float | None) -> list[int
 
 def wait(pollables: Sequence[poll.Pollable], timeout: float | None) -> list[int]:
     """Like `ready`, but raises after the time-out."""
+    is_cut_short = deadline.shortens(timeout)
     if indexes := ready(pollables, timeout):
         return indexes
     if timeout == 0:
         raise BlockingIOError(errno.EAGAIN, "the operation would block")
-    raise TimeoutError("timed out")
+    raise (CallTimeoutError if is_cut_short else TimeoutError)("timed out")
 
 
 class Reader:
