@@ -62,9 +62,9 @@ SDKS := c go python typescript
 # Many tests wait for processes, leases and timeouts, so more of them run than there are processors.
 export RUST_TEST_THREADS ?= $(shell echo $$((3 * $$(nproc))))
 
-# The tests of these two suites start Java servers or load large inputs. Each keeps a processor busy, so they miss
-# their time limits if more of them run at once.
-test-servers-long test-release: RUST_TEST_THREADS = $(shell nproc)
+# The tests of these suites start Java servers, load large inputs or play long histories. Each keeps a processor busy,
+# so they miss their time limits if more of them run at once.
+test-servers-long test-release test-verify-long: RUST_TEST_THREADS = $(shell nproc)
 
 .PHONY: objects
 objects: setup-host
