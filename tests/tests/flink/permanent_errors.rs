@@ -37,7 +37,7 @@ async fn a_rejected_record_fails_the_job_and_is_replayed_beside_a_running_host()
     let second = rig.deliver(&["--savepoint", &checkpoint]);
     let dead = rig.project.join("dead");
     rig.until("the dead letter is written", || {
-        !weir_tests::letters::in_folder(&dead).is_empty()
+        !weir_tests::letters::visible_in_folder(&dead).is_empty()
     });
     rig.db.sql("alter table a alter id type bigint");
     succeeds(&["replay", &rig.name]).await;
