@@ -26,13 +26,13 @@ UNKNOWN_ENCODING = "unknown encoding: "
 
 
 class CallTimeoutError(TimeoutError):
-    """The SDK has ended a wait, because the call's time is nearly over."""
+    """A network wait timed out, because the call from Weir has used most of `limits.call`."""
 
 
 def advice(causes: Sequence[BaseException]) -> str:
     """The first cause is the outermost. The result is empty for an ordinary failure."""
     for cause in causes:
-        # Many libraries report a time-out as a mere network error.
+        # A library such as pg8000 wraps this exception in one that says only "network error".
         if isinstance(cause, CallTimeoutError):
             return "The call has used most of `limits.call`; raise that limit if the target is slow"
         frames = traceback.walk_tb(cause.__traceback__)

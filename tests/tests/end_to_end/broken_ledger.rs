@@ -270,9 +270,9 @@ mod on_release_build {
 mod outages_long {
     use super::*;
 
-    /// Runs and kills a host, so that its last checkpoints are only in SQLite's write-ahead log.
-    /// A busy machine can delay checkpoints, and the host then copies that log into `weir.db`. This
-    /// function tries again if that has happened.
+    /// Starts a host, and kills it while its last checkpoints are only in SQLite's write-ahead log.
+    /// During a pause between checkpoints, the host copies that log into `weir.db`. A busy machine
+    /// can cause such a pause, and this function then tries again.
     async fn kill_with_decisions_only_in_the_log(orders: &Orders) {
         let main_file = || std::fs::read(ledger(orders)).unwrap();
         for _ in 0..10 {

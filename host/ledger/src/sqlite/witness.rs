@@ -42,7 +42,8 @@ struct Contents {
 }
 
 impl Contents {
-    /// Returns the file's marks, after waiting for a write by another process to end.
+    /// Reads the file under a shared lock, and returns its marks. A writer calls `refresh`
+    /// instead, because it already holds the exclusive lock.
     fn read(&mut self, path: &Path) -> &Marks {
         let file = File::open(path);
         if let Ok(file) = &file {
@@ -155,9 +156,10 @@ fn parse_marks(text: &str) -> Option<Marks> {
     is_whole.then(|| serde_json::from_str(marks).ok())?
 }
 
-/// Locks the witness file with `try_lock`, so that no process reads it while another one writes it.
-/// Returns false if another process keeps the lock, perhaps because it is frozen. A reader then
-/// goes on without the lock. A writer leaves its marks out, which only makes the witness lag.
+/// Takes a shared or an exclusive lock on the witness file, by calling `try_lock` up to
+/// `LOCK_TRIES` times. Returns false if another process keeps its lock, perhaps because it is
+/// frozen. A reader then reads without a lock. A writer skips its write, so the witness lags behind
+/// the ledger.
 fn lock_briefly(try_lock: impl Fn() -> Result<(), TryLockError>) -> bool {
     for _ in 0..LOCK_TRIES {
         match try_lock() {
@@ -207,7 +209,8 @@ mod tests {
         assert_eq!(reopened.read(), witness.read());
     }
 
-    /// Two witnesses share only the file, as those of two processes do.
+    /// The writer and the reader stand for two processes: each has its own `Witness`, so they share
+    /// the file but no mutex.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_written_mark_is_found_while_another_process_writes_the_file() {
         let folder = tempfile::tempdir().unwrap();
