@@ -163,6 +163,13 @@ async fn two_ledgers_with_one_pipeline_name_do_not_touch_each_others_transaction
         "generate: { records: 100000, rate: 25_000 }",
         "interval: 100ms",
     );
+    // A pipeline that is new to its ledger stops with `earlier-run` if its table already has rows.
+    // So both ledgers must know their pipeline before either host writes.
+    for config in [&one.config, &config] {
+        let host = Host::start_to_crash(config, "ledger.raise-generation.after:1");
+        let end = host.wait().await;
+        assert_eq!(end.code, None, "{}", end.log);
+    }
     let mut first = Host::start(&one.config, &[]);
     let mut second = Host::start(&config, &[]);
     for _ in 0..4 {
