@@ -163,8 +163,9 @@ async fn two_ledgers_with_one_pipeline_name_do_not_touch_each_others_transaction
         "generate: { records: 100000, rate: 25_000 }",
         "interval: 100ms",
     );
-    // A pipeline that is new to its ledger stops with `earlier-run` if its table already has rows.
-    // So both ledgers must know their pipeline before either host writes.
+    // A pipeline's first start fails with the error `earlier-run` if the table already has rows,
+    // such as those of the other host. So each host first records its pipeline in its ledger, and
+    // crashes before it writes a row.
     for config in [&one.config, &config] {
         let host = Host::start_to_crash(config, "ledger.raise-generation.after:1");
         let end = host.wait().await;
