@@ -79,6 +79,7 @@ impl SinkConfig {
             .then(|| VersionField {
                 name: name.to_owned(),
                 is_automatic: source.has_automatic_version(),
+                is_available: written.is_none(),
                 is_offered: written.is_none(),
             })
     }

@@ -165,7 +165,7 @@ impl DeferredSink for ClickHouse {
     fn open(mut config: Config, setup: &Setup) -> Result<Self, Error> {
         // The engine applies deletes only with a version.
         if config.deleted().is_some() && config.options.keys.version.is_none() {
-            config.options.keys.version = schema::table::take_version(|_| Ok::<_, Error>(true))?;
+            config.options.keys.version = schema::table::require_version();
         }
         config.options.complete(config.options.takes_changes())?;
         changes::check_config(&config, setup)?;

@@ -83,3 +83,28 @@ async fn a_test_takes_events_and_the_check_warns_of_what_could_leave_wrong_rows(
     let test = weir(&config, &["test"]).await;
     assert_eq!(test.code, Some(0), "{test:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_check_asks_for_a_version_only_if_the_sink_would_get_none() {
+    let source = "kafka: { brokers: ['127.0.0.1:1'], topics: [t], format: connect-json, changes: \
+                  debezium }";
+    let sink = "plugin: clickhouse, config: { url: 'http://127.0.0.1:1', table: t, deleted: \
+                __deleted, create: true }";
+    let pipeline = format!("copy: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }} }}");
+    let project = Project::default();
+    let config = project.config(&paths::steps(), &pipeline);
+    let check = weir(&config, &["check"]).await;
+    assert_eq!(check.code, Some(0), "{check:?}");
+
+    // A map could drop the field, so the source adds no version by itself.
+    edit(&config, "sinks:", "steps: [map: .seen = true], sinks:");
+    says(
+        &weir(&config, &["check"]).await.stderr,
+        &["error[plugin-refused]", "`version: __version` to the sink"],
+    );
+    let metadata = "debezium, metadata: { version: __version }";
+    edit(&config, "debezium", metadata);
+    edit(&config, "table: t", "table: t, version: __version");
+    let check = weir(&config, &["check"]).await;
+    assert_eq!(check.code, Some(0), "{check:?}");
+}

@@ -20,8 +20,10 @@ pub struct VersionField {
     pub name: String,
     /// Whether no option has asked for the field, so that only an instance that takes it gets it.
     pub is_automatic: bool,
-    /// Whether instances may take it. Some are opened only to commit, and must not depend on the
-    /// state of their table.
+    /// Whether the sink may take it. It may not if its config names another version field.
+    pub is_available: bool,
+    /// Whether the instance is asked if its table needs the field. An instance that only commits is
+    /// not, because it must not depend on the state of its table.
     pub is_offered: bool,
 }
 
@@ -31,8 +33,11 @@ impl versions::Host for State {
         field.is_offered.then(|| field.name.clone())
     }
 
-    fn take(&mut self) {
-        self.schemas.table.takes_version = true;
+    fn take(&mut self) -> Option<String> {
+        let table = &mut self.schemas.table;
+        let field = table.facts.version.as_ref()?;
+        table.takes_version = field.is_available;
+        field.is_available.then(|| field.name.clone())
     }
 }
 

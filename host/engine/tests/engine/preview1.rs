@@ -126,7 +126,7 @@ async fn only_its_own_imports_count_as_needs() {
 
 #[tokio::test]
 async fn a_module_without_types_may_use_every_interface_for_tables() {
-    let import = r#"(import "weir:table/versions@0.2.0" "take" (func))"#;
+    let import = r#"(import "weir:table/versions@0.2.0" "take" (func (param i32)))"#;
     assert!(
         sink(&module(&[(";; IMPORTS", import)]))
             .await

@@ -8,9 +8,9 @@ pub use weir_contract::schema::{Fit, has_first_rules, try_first_records};
 
 #[cfg(all(feature = "table", feature = "tls"))]
 pub(crate) use bindings::weir::table::encryption;
-use bindings::weir::table::facts;
 #[cfg(feature = "table")]
 pub(crate) use bindings::weir::table::refused_rows;
+use bindings::weir::table::{facts, versions};
 
 #[allow(
     unsafe_code,
@@ -49,14 +49,16 @@ pub fn limit_connections(free: u32) -> bool {
 pub fn take_version<E>(
     is_wanted: impl FnOnce(&str) -> Result<bool, E>,
 ) -> Result<Option<String>, E> {
-    use bindings::weir::table::versions;
     match ask(versions::offered) {
-        Some(field) if is_wanted(&field)? => {
-            ask(versions::take);
-            Ok(Some(field))
-        }
+        Some(field) if is_wanted(&field)? => Ok(require_version()),
         _ => Ok(None),
     }
+}
+
+/// Like [`take_version`], for a sink that refuses its config without a version. The host offers no
+/// field to an instance that gets no records, but this function has the same answer in every instance.
+pub fn require_version() -> Option<String> {
+    ask(versions::take)
 }
 
 /// Looks for a sign that the target already has the records of a pipeline that is new to its ledger,
