@@ -23,7 +23,7 @@ mod window_tests;
 use std::ops::Range;
 
 pub use bad::{Bad, Ending};
-pub use csv::{Header, HeaderFound, find_header};
+pub use csv::{Header, HeaderFound, KeptParser, find_header, find_header_with};
 pub use dialect::{Dialect, Quoting};
 pub use document::{fields_beside_list, list_in_document};
 pub use encoding::Encoding;

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use weir_formats::csv;
-use weir_formats::cut::{Dialect, HeaderFound, Problem, ProblemKind, find_header};
+use weir_formats::cut::{Dialect, HeaderFound, KeptParser, Problem, ProblemKind, find_header_with};
 
 use super::cells::{CellKind, Evidence, typed_columns};
 use super::{Layout, ROWS};
@@ -308,9 +308,11 @@ fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<SampleRow> {
     let mut rows = Vec::new();
     let mut rest = text;
     let mut lines_before = 0;
+    let mut parser = KeptParser::default();
     while rows.len() < ROWS && !rest.is_empty() {
+        let dialect = Dialect::new(separator, None);
         let (fields, length) =
-            match find_header(rest, is_whole, Dialect::new(separator, None), SAMPLE_BYTES) {
+            match find_header_with(&mut parser, rest, is_whole, dialect, SAMPLE_BYTES) {
                 Ok(HeaderFound::Header(row)) => (row.names, row.length),
                 Ok(HeaderFound::Empty | HeaderFound::Open)
                 | Err(Problem {

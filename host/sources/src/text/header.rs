@@ -5,7 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use weir_formats::Number;
-use weir_formats::cut::{Dialect, Header, HeaderFound, Problem, ProblemKind, find_header};
+use weir_formats::cut::{
+    Dialect, Header, HeaderFound, KeptParser, Problem, ProblemKind, find_header, find_header_with,
+};
 use weir_formats::names::{Matcher, bare, plain};
 use weir_formats::time::{Order, Parts};
 use weir_records::source::SourceError;
@@ -234,7 +236,10 @@ fn require_header(
     let below = first.get(header.length..).unwrap_or_default();
     let mut rest = below.get(..SEARCHED_BYTES).unwrap_or(below);
     let mut rows = Vec::new();
-    while let Ok(HeaderFound::Header(row)) = find_header(rest, true, dialect.clone(), usize::MAX) {
+    let mut parser = KeptParser::default();
+    while let Ok(HeaderFound::Header(row)) =
+        find_header_with(&mut parser, rest, true, dialect.clone(), usize::MAX)
+    {
         rest = rest.get(row.length..).unwrap_or_default();
         rows.push(row.names);
     }

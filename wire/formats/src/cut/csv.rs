@@ -13,7 +13,7 @@ mod unquoted;
 
 use std::ops::Range;
 
-pub use header::{Header, HeaderFound, find_header};
+pub use header::{Header, HeaderFound, KeptParser, find_header, find_header_with};
 
 use super::{
     Cut, CutLimits, Dialect, Problem, ProblemKind, Quoting, Records, Window, batch_buffer,

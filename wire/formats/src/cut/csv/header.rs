@@ -3,7 +3,7 @@
 use super::super::dialect::ends_in_returns;
 use super::super::{BYTE_ORDER_MARK, Dialect, Encoding, Problem, ProblemKind, line_feeds};
 use super::row::{has_padded_quote, push_row};
-use super::rows::{Row, Rows, fields};
+use super::rows::{Row, Rows};
 use super::{blank_lines, content, trailing, unquoted};
 
 /// The first row of a file.
@@ -32,9 +32,32 @@ pub enum HeaderFound {
     Open,
 }
 
+/// Keeps the parser between calls of [`find_header_with`]. Building a parser takes far longer than
+/// parsing a row.
+#[derive(Default)]
+pub struct KeptParser(Option<Rows>);
+
+impl KeptParser {
+    fn of(&mut self, dialect: &Dialect) -> &mut Rows {
+        self.0.take_if(|rows| rows.dialect != *dialect);
+        self.0.get_or_insert_with(|| Rows::new(dialect))
+    }
+}
+
 /// Finds the first row within the first `limit` bytes. In a dialect without a header, it remains
 /// data.
 pub fn find_header(
+    bytes: &[u8],
+    last: bool,
+    dialect: Dialect,
+    limit: usize,
+) -> Result<HeaderFound, Problem> {
+    find_header_with(&mut KeptParser::default(), bytes, last, dialect, limit)
+}
+
+/// Like [`find_header`], for a caller that reads many rows in this way.
+pub fn find_header_with(
+    parser: &mut KeptParser,
     bytes: &[u8],
     last: bool,
     dialect: Dialect,
@@ -55,9 +78,9 @@ pub fn find_header(
         } else {
             0
         };
-        return find((bytes, mark), last, dialect, limit);
+        return find(parser, (bytes, mark), last, dialect, limit);
     };
-    let found = find((&decoded.text, 0), last, dialect, limit);
+    let found = find(parser, (&decoded.text, 0), last, dialect, limit);
     match found.map_err(|problem| Problem {
         at: decoded.outside(problem.at),
         ..problem
@@ -71,6 +94,7 @@ pub fn find_header(
 }
 
 fn find(
+    parser: &mut KeptParser,
     (bytes, mark): (&[u8], usize),
     last: bool,
     dialect: Dialect,
@@ -111,7 +135,7 @@ fn find(
                 HeaderFound::Open
             });
         }
-        let mut rows = Rows::new(&dialect);
+        let rows = parser.of(&dialect);
         let length = match rows.next(rest, last) {
             Row::Whole { length, .. } => length,
             Row::Open { .. } if rest.len() >= limit => {
@@ -138,7 +162,7 @@ fn find(
                 });
             }
             None => {
-                let names = names(row, &dialect).map_err(|problem| Problem {
+                let names = names(rows, row, &dialect).map_err(|problem| Problem {
                     at: start + problem.at,
                     ..problem
                 })?;
@@ -151,7 +175,7 @@ fn find(
                 let below = bytes.get(length..).unwrap_or_default();
                 let is_final = last && below.trim_ascii_start().contains(&dialect.line_end());
                 let trailing_separator =
-                    trailing::in_first_row(&mut rows, below, is_final, names.len(), &dialect);
+                    trailing::in_first_row(rows, below, is_final, names.len(), &dialect);
                 return Ok(HeaderFound::Header(Header {
                     names,
                     length,
@@ -168,7 +192,7 @@ fn find(
 }
 
 /// The fields of the first row, as text.
-fn names(row: &[u8], dialect: &Dialect) -> Result<Vec<String>, Problem> {
+fn names(rows: &mut Rows, row: &[u8], dialect: &Dialect) -> Result<Vec<String>, Problem> {
     std::str::from_utf8(row).map_err(|error| Problem {
         at: error.valid_up_to(),
         kind: ProblemKind::NotUtf8,
@@ -178,9 +202,9 @@ fn names(row: &[u8], dialect: &Dialect) -> Result<Vec<String>, Problem> {
         if has_padded_quote(row, dialect)
             && push_row(&mut unpadded, row, &Dialect::new(dialect.separator, None)).is_ok()
         {
-            return Ok(fields(&unpadded, &Dialect::new(b',', None)));
+            return Ok(Rows::new(&Dialect::new(b',', None)).fields(&unpadded));
         }
-        return Ok(fields(row, dialect));
+        return Ok(rows.fields(row));
     }
     // Without a header, the cutter reports a bad escape, so that the row can become a dead letter.
     let name = |field: &[u8]| match unquoted::value(field, dialect) {

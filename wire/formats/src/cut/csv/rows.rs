@@ -20,7 +20,7 @@ pub(super) enum Row {
 #[derive(Debug)]
 pub(super) struct Rows {
     reader: Reader,
-    dialect: Dialect,
+    pub(super) dialect: Dialect,
     fields: Vec<u8>,
     ends: Vec<usize>,
 }
@@ -28,7 +28,10 @@ pub(super) struct Rows {
 impl Rows {
     pub(super) fn new(dialect: &Dialect) -> Self {
         Self {
-            reader: reader(dialect),
+            reader: ReaderBuilder::new()
+                .delimiter(dialect.separator)
+                .terminator(Terminator::Any(dialect.line_end()))
+                .build(),
             dialect: dialect.clone(),
             fields: vec![0; FIELD_BYTES],
             ends: vec![0; FIELD_ENDS],
@@ -75,33 +78,26 @@ impl Rows {
             Row::Open { quoted }
         }
     }
-}
 
-fn reader(dialect: &Dialect) -> Reader {
-    ReaderBuilder::new()
-        .delimiter(dialect.separator)
-        .terminator(Terminator::Any(dialect.line_end()))
-        .build()
-}
-
-/// The fields of a row, as text.
-pub(super) fn fields(row: &[u8], dialect: &Dialect) -> Vec<String> {
-    let mut reader = reader(dialect);
-    let mut space = vec![0; row.len() + 1];
-    let mut ends = vec![0; row.len() + 2];
-    let (_, _, written, some) = reader.read_record(row, &mut space, &mut ends);
-    // At the end of input an empty read ends the last field.
-    let (_, _, _, rest) = reader.read_record(
-        &[],
-        space.get_mut(written..).unwrap_or_default(),
-        ends.get_mut(some..).unwrap_or_default(),
-    );
-    let mut columns = Vec::new();
-    let mut start = 0;
-    for end in ends.iter().take(some + rest) {
+    /// The fields of a row, as text.
+    pub(super) fn fields(&mut self, row: &[u8]) -> Vec<String> {
+        self.reader.reset();
+        let mut space = vec![0; row.len() + 1];
+        let mut ends = vec![0; row.len() + 2];
+        let (_, _, written, some) = self.reader.read_record(row, &mut space, &mut ends);
+        // At the end of input an empty read ends the last field.
+        let (_, _, _, rest) = self.reader.read_record(
+            &[],
+            space.get_mut(written..).unwrap_or_default(),
+            ends.get_mut(some..).unwrap_or_default(),
+        );
+        let mut columns = Vec::new();
+        let mut start = 0;
+        for end in ends.iter().take(some + rest) {
+            let field = space.get(start..*end).unwrap_or_default();
+            columns.push(String::from_utf8_lossy(field).into_owned());
+            start = *end;
+        }
         columns
-            .push(String::from_utf8_lossy(space.get(start..*end).unwrap_or_default()).into_owned());
-        start = *end;
     }
-    columns
 }
