@@ -130,10 +130,11 @@ impl<'a> Reader<'a> {
     }
 
     fn fields(&mut self, fields: &[Field]) -> Step {
-        fields.iter().try_for_each(|field| {
+        for field in fields {
             append(self.out, &field.label);
-            self.member(&field.node)
-        })
+            self.member(&field.node)?;
+        }
+        Ok(())
     }
 
     fn named_fields(&mut self, index: usize, name: &[u8]) -> Step {
@@ -216,12 +217,24 @@ impl<'a> Input<'a> {
     /// A zigzag number, seven bits in each byte.
     #[inline(always)]
     fn long(&mut self) -> Step<i64> {
+        // Most lengths and nearly all branches of unions have one byte.
+        let bits = match *self.0 {
+            [byte @ ..0x80, ref rest @ ..] => {
+                self.0 = rest;
+                byte.into()
+            }
+            _ => self.several_bytes()?,
+        };
+        Ok((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed())
+    }
+
+    fn several_bytes(&mut self) -> Step<u64> {
         let mut bits = 0_u64;
         for shift in (0..64).step_by(7) {
             let [byte] = self.array()?;
             bits |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 && (shift < 63 || byte < 2) {
-                return Ok((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed());
+                return Ok(bits);
             }
         }
         Err("a number has more than 64 bits")
@@ -235,14 +248,14 @@ impl<'a> Input<'a> {
     }
 
     /// The one of `all` whose index comes next.
-    #[inline]
+    #[inline(always)]
     fn choice<'t, T>(&mut self, all: &'t [T]) -> Step<Option<&'t T>> {
         Ok(usize::try_from(self.long()?)
             .ok()
             .and_then(|index| all.get(index)))
     }
 
-    #[inline]
+    #[inline(always)]
     fn bytes(&mut self) -> Step<&'a [u8]> {
         let length = self.long()?;
         self.take(length.try_into().map_err(|_| "a length is negative")?)
