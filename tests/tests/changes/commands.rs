@@ -96,7 +96,7 @@ async fn the_check_asks_for_a_version_only_if_the_sink_would_get_none() {
     let check = weir(&config, &["check"]).await;
     assert_eq!(check.code, Some(0), "{check:?}");
 
-    // A map could drop the field, so the source adds no version by itself.
+    // A `map` step could drop the version field, so with that step the source adds none by default.
     edit(&config, "sinks:", "steps: [map: .seen = true], sinks:");
     says(
         &weir(&config, &["check"]).await.stderr,

@@ -20,10 +20,11 @@ pub struct VersionField {
     pub name: String,
     /// Whether no option has asked for the field, so that only an instance that takes it gets it.
     pub is_automatic: bool,
-    /// Whether the sink may take it. It may not if its config names another version field.
+    /// Whether the sink may use this version field. It is false if the sink's option `version` names
+    /// another field.
     pub is_available: bool,
-    /// Whether the instance is asked if its table needs the field. An instance that only commits is
-    /// not, because it must not depend on the state of its table.
+    /// Whether `offered` returns the field, upon which a sink reads its table to decide about it. It is
+    /// also false for an instance that gets no records, because a commit must not depend on that read.
     pub is_offered: bool,
 }
 

@@ -38,6 +38,7 @@ pub enum HeaderFound {
 pub struct KeptParser(Option<Rows>);
 
 impl KeptParser {
+    /// Returns the kept parser, or a new one if the dialect has changed.
     fn of(&mut self, dialect: &Dialect) -> &mut Rows {
         self.0.take_if(|rows| rows.dialect != *dialect);
         self.0.get_or_insert_with(|| Rows::new(dialect))
@@ -55,7 +56,7 @@ pub fn find_header(
     find_header_with(&mut KeptParser::default(), bytes, last, dialect, limit)
 }
 
-/// Like [`find_header`], for a caller that reads many rows in this way.
+/// Like [`find_header`], but reuses `parser`. Call it in a loop that parses one row after another.
 pub fn find_header_with(
     parser: &mut KeptParser,
     bytes: &[u8],

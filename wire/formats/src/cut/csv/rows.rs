@@ -79,13 +79,13 @@ impl Rows {
         }
     }
 
-    /// The fields of a row, as text.
+    /// Splits one complete row into its fields, and removes their quotes.
     pub(super) fn fields(&mut self, row: &[u8]) -> Vec<String> {
         self.reader.reset();
         let mut space = vec![0; row.len() + 1];
         let mut ends = vec![0; row.len() + 2];
         let (_, _, written, some) = self.reader.read_record(row, &mut space, &mut ends);
-        // At the end of input an empty read ends the last field.
+        // An empty input tells csv-core that the row has ended, so that it returns the last field.
         let (_, _, _, rest) = self.reader.read_record(
             &[],
             space.get_mut(written..).unwrap_or_default(),

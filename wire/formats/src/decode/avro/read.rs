@@ -217,18 +217,19 @@ impl<'a> Input<'a> {
     /// A zigzag number, seven bits in each byte.
     #[inline(always)]
     fn long(&mut self) -> Step<i64> {
-        // Most lengths and nearly all branches of unions have one byte.
+        // Avro encodes most string lengths and union indexes in one byte, which needs no loop.
         let bits = match *self.0 {
             [byte @ ..0x80, ref rest @ ..] => {
                 self.0 = rest;
                 byte.into()
             }
-            _ => self.several_bytes()?,
+            _ => self.varint()?,
         };
         Ok((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed())
     }
 
-    fn several_bytes(&mut self) -> Step<u64> {
+    /// Reads a variable-length integer of any size, without decoding its zigzag sign.
+    fn varint(&mut self) -> Step<u64> {
         let mut bits = 0_u64;
         for shift in (0..64).step_by(7) {
             let [byte] = self.array()?;
